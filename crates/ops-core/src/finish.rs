@@ -17,6 +17,7 @@ mod new_server;
 mod old_server;
 mod phrases;
 mod plan;
+mod setting;
 mod srvr;
 #[cfg(test)]
 mod tests;
@@ -27,6 +28,7 @@ pub use membership::Identity;
 pub use new_server::{NewServer, Stage};
 pub use old_server::OldServer;
 pub use plan::{Plan, Step};
+pub use setting::{Setting, Settings};
 
 use alloc::string::String;
 use zk_types::mutant;
@@ -34,6 +36,12 @@ use zk_types::mutant;
 /// The znode that ends the old ensemble's history while its version is even. The new ensemble does
 /// not keep it.
 pub const CUTOVER_ZNODE: &str = "/zookeeper/vivarium-migration";
+
+/// What to do if no server states that the migration has happened.
+pub const HOW_TO_COMPARE: &str = "Keep the old servers until you have compared the data: run `vivarium shell -s \
+    SERVER stat PATH` on an old and a new server, for long-lived znodes that clients change often. After a \
+    migration both show the same cZxid and ctime, and the old server has no later mtime. See \"If finish cannot \
+    tell\" in docs/moving-from-apache.md";
 
 /// A server's address, with its answer or the reason why there is none.
 pub type Answer<T> = (String, Result<T, String>);

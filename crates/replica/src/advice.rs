@@ -15,6 +15,17 @@ pub fn advice(need: &Need, unreachable: &[ServerId]) -> String {
     if matches!(need, Need::NotWhole { .. } | Need::Restart) {
         return cause;
     }
+    with_unreachable(cause, unreachable)
+}
+
+/// The advice for [`Need::AllMembers`] if the ensemble is known to have data.
+pub(crate) fn advice_for_first_election(unreachable: &[ServerId]) -> String {
+    let cause = "a new ensemble needs all of its servers, and this one already has data, so keep the data \
+                 directories. If a server is lost for good, start an empty one with its address, `myid` and `zoo.cfg`";
+    with_unreachable(cause.into(), unreachable)
+}
+
+fn with_unreachable(cause: String, unreachable: &[ServerId]) -> String {
     if unreachable.is_empty() {
         return cause;
     }

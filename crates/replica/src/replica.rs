@@ -90,6 +90,8 @@ pub struct Replica {
     /// True while this server follows the old ensemble of a migration.
     is_zab_paused: bool,
     migrator: Option<Migrator>,
+    /// Whether a migration ended here because another new server showed that it has data.
+    knows_of_data: bool,
     role: Role,
     holds_connections: bool,
     /// Whether followers may act as observer masters.

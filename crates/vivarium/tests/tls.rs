@@ -63,7 +63,7 @@ fn commands_connect_by_tls_with_options_or_with_the_settings_of_java() {
         assert!(out.contains("standalone"), "{out}");
         let (code, out, error) = run(&[&["migrate", "status"], &to[..], options].concat());
         assert_eq!(code, Some(0), "{error}");
-        assert!(out.contains("serves in the new ensemble"), "{out}");
+        assert!(out.contains("cannot tell whether"), "{out}");
     }
     server.stop();
 }

@@ -29,6 +29,14 @@ impl Tree {
         found
     }
 
+    /// Whether any node's ACL has an entry of this scheme.
+    pub fn has_acl_of_scheme(&self, scheme: &str) -> bool {
+        let has_scheme = |acl| self.acls.get(acl).iter().any(|it| it.scheme == scheme);
+        let mut found = has_scheme(self.nodes[ROOT].acl);
+        self.walk_below(ROOT, &mut |node| found = found || has_scheme(node.acl));
+        found
+    }
+
     /// Calls `each` with every node: the root first, parents before children.
     pub fn each_stored(&self, each: &mut dyn FnMut(StoredNode<'_>)) {
         let mut at = ROOT;

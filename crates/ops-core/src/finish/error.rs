@@ -1,6 +1,6 @@
 //! Why `vivarium migrate finish` fails or waits.
 
-use super::CUTOVER_ZNODE;
+use super::{CUTOVER_ZNODE, HOW_TO_COMPARE};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -21,6 +21,13 @@ pub enum Error {
     /// No session could be opened for the write.
     #[error("cannot write {CUTOVER_ZNODE}: {0}; run the command again to continue")]
     NoSession(String),
+    /// No server states that the new ensemble has the old one's data, and it may or may not.
+    #[error("cannot tell whether the data was migrated: {0}. {HOW_TO_COMPARE}")]
+    CannotTell(Obstacle),
+    /// The command aborted a cutover that every new server had missed, and refused to request the
+    /// next one.
+    #[error("the earlier cutover was aborted, and no new one was requested: {0}")]
+    Aborted(Obstacle),
 }
 
 /// A condition that blocks the next step.
@@ -59,9 +66,10 @@ pub enum Obstacle {
     /// A new server lacks too many transactions.
     #[error("{0} lags behind the old ensemble; wait until it has caught up")]
     Lagging(String),
-    /// A new server bootstrapped an ensemble of its own.
+    /// Every new server serves its own data, and none states a migration.
     #[error(
-        "{0} is serving without the old ensemble's data; its zoo.cfg needs migrate.from before the first start"
+        "{0} serves its own data, and no new server states a migration. That is so if the servers restarted after \
+         the cutover, and also if they had data before migrate.from was set"
     )]
     NotMigrating(String),
     /// `--old` is empty.
@@ -130,8 +138,33 @@ pub enum Obstacle {
     #[error("the new servers have not seen the write to {CUTOVER_ZNODE}")]
     WritePending,
     /// The cutover has happened.
-    #[error("the new ensemble starts only once all of its servers are running")]
+    #[error(
+        "the new ensemble starts only once all of its servers are running; replace one that is lost with an empty \
+         server that has its address, myid and zoo.cfg"
+    )]
     Bootstrapping,
+    /// Some new servers have their own data, and others expect the old ensemble's.
+    #[error(
+        "{own} serves its own data and states no migration, while {migrating} has no data of its own yet"
+    )]
+    Mixed {
+        /// The address of one that has its own.
+        own: String,
+        /// The address of one that has not.
+        migrating: String,
+    },
+    /// The new ensemble has taken over, and a new server still states an earlier stage.
+    #[error("{0} has yet to join the new ensemble; its log says why")]
+    NotJoined(String),
+    /// No new server that states the migration has a leader.
+    #[error("{0} was migrated, but has no leader now; `vivarium status` says why")]
+    NoLeader(String),
+    /// The new servers state a migration, but not from this old ensemble as it is now.
+    #[error(
+        "the new servers state a migration, but the old server {0} has no cutover in {CUTOVER_ZNODE}; check that -s \
+         and --old name the two sides of one migration"
+    )]
+    NoCutover(String),
 }
 
 fn join(items: impl Iterator<Item = String>, separator: &str) -> String {

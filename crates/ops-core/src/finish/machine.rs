@@ -7,14 +7,18 @@
 //! |                    '-> once: a session on each old server, to identify it -+              |
 //! +--------------------------------- pause <-----------------------------------+--------------+
 //! ```
+//!
+//! Once a new server states that it was migrated, an old one is asked whether it had that cutover.
 
 use super::Answer;
 use super::error::{Error, Obstacle};
 use super::membership::{Identity, OldEnsemble};
-use super::new_server::NewServer;
+use super::new_server::{NewServer, Stage};
 use super::old_server::OldServer;
-use super::plan::{Plan, Step, check_migrated};
+use super::plan::{Plan, Step, is_undecided};
+use super::setting::Settings;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -89,7 +93,8 @@ pub enum Output {
         /// The word.
         word: &'static str,
     },
-    /// Open a session on this server, read `/zookeeper/config`, and close the session.
+    /// Open a session on this server, read `/zookeeper/config` and [`super::CUTOVER_ZNODE`], and
+    /// close the session.
     Identify {
         /// The server's address.
         server: String,
@@ -105,6 +110,8 @@ pub enum Output {
     Progress(&'static str),
     /// The command is over.
     Finished(Result<(), Error>),
+    /// Print a warning.
+    Warning(String),
 }
 
 /// A request for the cutover znode.
@@ -127,9 +134,10 @@ enum Phase {
     Identities,
     LeaderMntr,
     OldCons,
-    /// The new ensemble was already serving, so the old servers' epochs must show that it was
-    /// really migrated.
-    OldEpochs,
+    /// After the cutover: looks for an old server that still runs.
+    RemainingSrvr,
+    /// Asks that server whether the cutover was its own.
+    OldCutover,
     Write,
     Cleanup,
     Pause(Instant),
@@ -143,7 +151,9 @@ pub struct Finish {
     deadline: Instant,
     plan: Plan,
     phase: Phase,
-    is_first_round: bool,
+    has_aborted: bool,
+    /// The missing settings that a warning has named.
+    warned_of: Settings,
     /// The servers that have yet to answer in this phase.
     pending: BTreeSet<String>,
     /// This phase's responses. In [`Phase::Identities`] it holds only the failures.
@@ -162,7 +172,8 @@ impl Finish {
             options,
             plan: Plan::default(),
             phase: Phase::Pause(now),
-            is_first_round: true,
+            has_aborted: false,
+            warned_of: Settings::default(),
             pending: BTreeSet::new(),
             responses: BTreeMap::new(),
             new: Vec::new(),
@@ -190,6 +201,11 @@ impl Finish {
                 return;
             }
             Input::Written(result) => return self.on_written(now, result),
+            Input::Identified((server, Ok(identity)))
+                if self.phase == Phase::OldCutover && identity.denies_cutover =>
+            {
+                return self.end(Err(Error::CannotTell(Obstacle::NoCutover(server))));
+            }
             Input::Identified((server, Ok(identity))) => {
                 self.old_ensemble.insert(server.clone(), identity);
                 server
@@ -262,13 +278,16 @@ impl Finish {
                 let step = self.plan.with_old_servers(&self.new, &old);
                 self.execute(now, step);
             }
-            Phase::OldEpochs => {
+            Phase::RemainingSrvr => {
                 self.old_srvr = responses.into_iter().collect();
-                match check_migrated(&self.new, &self.old_servers(&BTreeMap::new())) {
-                    Ok(()) => self.clean_up(),
-                    Err(obstacle) => self.end(Err(Error::Refused(obstacle))),
-                }
+                let old = self.old_servers(&BTreeMap::new()).into_iter();
+                let mut running = old.filter_map(|(server, old)| old.is_ok().then_some(server));
+                let one = running.next().into_iter().collect();
+                let identify = |server| Output::Identify { server };
+                self.request(now, Phase::OldCutover, one, identify);
             }
+            // The old servers may be stopped by now, so only a denial counts.
+            Phase::OldCutover => self.clean_up(),
             Phase::Write | Phase::Cleanup | Phase::Pause(_) | Phase::Done => {
                 unreachable!("no server is asked in this phase")
             }
@@ -280,9 +299,33 @@ impl Finish {
             (server, srvr.and_then(|srvr| NewServer::parse(&srvr)))
         };
         self.new = responses.into_iter().map(parse).collect();
+        self.warn_of_settings();
+        mutant!("finish-takes-silence-for-success", {
+            let is_silent = |new: &NewServer| new.stage == Stage::Unknown;
+            if self
+                .new
+                .iter()
+                .all(|(_, new)| new.as_ref().is_ok_and(is_silent))
+            {
+                return self.clean_up();
+            }
+        });
         match self.plan.with_new_servers(&self.new) {
             Some(step) => self.execute(now, step),
             None => self.ask_old_srvr(now, Phase::OldSrvr),
+        }
+    }
+
+    /// Any voter may lead, so a setting that one server lacks is enough.
+    fn warn_of_settings(&mut self) {
+        for (server, new) in &self.new {
+            for setting in new.iter().flat_map(|new| new.lacks.iter()) {
+                if self.warned_of.insert(setting) {
+                    self.outputs.push_back(Output::Warning(format!(
+                        "{server} lacks a setting: {setting} on every new server, and restart them one at a time"
+                    )));
+                }
+            }
         }
     }
 
@@ -348,6 +391,7 @@ impl Finish {
                 self.write(Phase::Write, self.options.new.clone(), write);
             }
             Step::Abort { version } => {
+                self.has_aborted = true;
                 let progress = "every new server missed the cutover; aborting it to try again";
                 self.outputs.push_back(Output::Progress(progress));
                 self.write(
@@ -357,9 +401,9 @@ impl Finish {
                 );
             }
             Step::Wait(obstacle) => self.wait(now, obstacle),
-            Step::Refuse(obstacle) => self.end(Err(Error::Refused(obstacle))),
-            Step::Done if self.is_first_round => self.ask_old_srvr(now, Phase::OldEpochs),
-            Step::Done => self.clean_up(),
+            Step::Refuse(obstacle) if self.has_aborted => self.fail(Error::Aborted, obstacle),
+            Step::Refuse(obstacle) => self.fail(Error::Refused, obstacle),
+            Step::Done => self.ask_old_srvr(now, Phase::RemainingSrvr),
         }
     }
 
@@ -369,13 +413,17 @@ impl Finish {
     }
 
     /// A second request for the cutover creates the znode in the new ensemble, where it means
-    /// nothing.
+    /// nothing. A server that has not answered could pass the deletion on to the old ensemble, and
+    /// empty new servers would then serve that one's data again.
     fn clean_up(&mut self) {
-        self.write(Phase::Cleanup, self.options.new.clone(), Write::Delete);
+        let answered = self.new.iter().filter(|(_, new)| new.is_ok());
+        let servers = answered.map(|(server, _)| server.clone()).collect();
+        self.write(Phase::Cleanup, servers, Write::Delete);
     }
 
     fn on_written(&mut self, now: Instant, result: Result<(), WriteError>) {
         if self.phase == Phase::Cleanup {
+            self.warn_of_leftovers();
             return self.end(Ok(()));
         }
         assert_eq!(self.phase, Phase::Write, "no write was requested");
@@ -386,16 +434,45 @@ impl Finish {
         }
     }
 
+    /// Says what the operator should know before stopping the old servers.
+    fn warn_of_leftovers(&mut self) {
+        let mut most_lost = 0;
+        for (server, new) in &self.new {
+            match new.as_ref().map(|new| new.stage) {
+                Ok(Stage::Migrated { lost_writes }) => most_lost = most_lost.max(lost_writes),
+                Ok(_) => {}
+                Err(why) => self.outputs.push_back(Output::Warning(format!(
+                    "the new server {server} is not available: {why}"
+                ))),
+            }
+        }
+        if most_lost > 0 {
+            self.outputs.push_back(Output::Warning(format!(
+                "writes to the old ensemble after the cutover, which were not migrated: {most_lost}; the new \
+                 servers' logs have their paths. Keep the old data until you have checked them"
+            )));
+        }
+    }
+
     fn wait(&mut self, now: Instant, obstacle: Obstacle) {
         if now >= self.deadline {
-            return self.end(Err(Error::TimedOut(obstacle)));
+            return self.fail(Error::TimedOut, obstacle);
         }
         self.pause(now);
     }
 
     fn pause(&mut self, now: Instant) {
-        self.is_first_round = false;
         self.phase = Phase::Pause(now + PAUSE);
+    }
+
+    /// Ends with `error`, unless that could be read as "nothing was migrated" when nobody knows.
+    fn fail(&mut self, error: fn(Obstacle) -> Error, obstacle: Obstacle) {
+        let error = if is_undecided(&self.new) {
+            Error::CannotTell
+        } else {
+            error
+        };
+        self.end(Err(error(obstacle)));
     }
 
     fn end(&mut self, result: Result<(), Error>) {

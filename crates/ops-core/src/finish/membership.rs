@@ -5,6 +5,7 @@
 //! session on each server and read the server id from the session id's top byte.
 
 use super::error::Obstacle;
+use super::is_cutover;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
@@ -19,6 +20,8 @@ pub struct Identity {
     /// The members in the server's `/zookeeper/config`, observers included, with the rest of their
     /// lines.
     members: BTreeMap<u64, String>,
+    /// Whether the server states that its history has no cutover.
+    pub(super) denies_cutover: bool,
 }
 
 impl Identity {
@@ -35,7 +38,16 @@ impl Identity {
         Identity {
             id: session.0.to_be_bytes()[0],
             members: config.lines().filter_map(member).collect(),
+            denies_cutover: false,
         }
+    }
+
+    /// Adds the version of [`super::CUTOVER_ZNODE`], or `None` if the server answered that there is
+    /// no such znode. Do not call it if the read failed.
+    #[must_use]
+    pub fn with_cutover_version(mut self, version: Option<i32>) -> Identity {
+        self.denies_cutover = !version.is_some_and(is_cutover);
+        self
     }
 }
 

@@ -1,6 +1,7 @@
 //! The migration state that a new server reports in its response to `srvr`.
 
 use super::phrases;
+use super::setting::{self, Settings};
 use super::srvr::{Srvr, parse_zxid};
 use alloc::format;
 use alloc::string::String;
@@ -42,11 +43,17 @@ pub enum Stage {
         /// Writes that the old ensemble accepted after the cutover.
         lost_writes: u64,
     },
+    /// It serves its own data, and states nothing about a migration. It may never have migrated,
+    /// or it has restarted since, or it got its data from another new server.
+    Unknown,
 }
 
 impl Stage {
     /// The lines that server `id` adds to its response to `srvr`, before `Mode:`.
     pub fn srvr_lines(self, id: ServerId) -> String {
+        if self == Stage::Unknown {
+            return String::new();
+        }
         let (label, phrase, fields) = (phrases::LABEL, self.phrase(), self.fields());
         format!("{label}{phrase}\n{FIELDS_LABEL}id={id} {fields}\n")
     }
@@ -70,6 +77,7 @@ impl Stage {
             }
             Stage::Bootstrapping => "stage=bootstrapping".into(),
             Stage::Migrated { lost_writes } => format!("stage=migrated lost_writes={lost_writes}"),
+            Stage::Unknown => "stage=unknown".into(),
         }
     }
 
@@ -115,17 +123,21 @@ impl<'a> Fields<'a> {
 pub struct NewServer {
     /// Its migration stage.
     pub stage: Stage,
+    /// The settings that the old ensemble's data needs, and that it lacks. Servers up to 0.1.7
+    /// report none.
+    pub lacks: Settings,
     /// `None` for older releases, which report only the phrase.
     pub(super) id: Option<u64>,
-    pub(super) zxid: Option<u64>,
+    pub(super) has_leader: bool,
 }
 
 impl From<Stage> for NewServer {
     fn from(stage: Stage) -> NewServer {
         NewServer {
             stage,
+            lacks: Settings::default(),
             id: None,
-            zxid: None,
+            has_leader: true,
         }
     }
 }
@@ -145,8 +157,7 @@ impl NewServer {
         let stage = match (fields, srvr.line(phrases::LABEL)) {
             (Some(fields), _) => Stage::from_fields(fields).ok_or(fields.0),
             (None, Some(phrase)) => Stage::from_phrase(phrase).ok_or(phrase),
-            // A server that restarted after the cutover reports nothing.
-            (None, None) => Ok(Stage::Migrated { lost_writes: 0 }),
+            (None, None) => Ok(Stage::Unknown),
         };
         let unknown = |state| {
             format!(
@@ -155,8 +166,9 @@ impl NewServer {
         };
         Ok(NewServer {
             stage: stage.map_err(unknown)?,
+            lacks: Settings::parse(srvr.line(setting::LABEL).unwrap_or_default()),
             id: fields.and_then(|fields| fields.value("id")),
-            zxid: srvr.zxid(),
+            has_leader: !matches!(srvr.line("Mode: "), Some("looking" | "read-only")),
         })
     }
 }

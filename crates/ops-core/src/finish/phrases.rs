@@ -32,6 +32,7 @@ impl Stage {
             }
             Stage::Bootstrapping => "beginning".into(),
             Stage::Migrated { lost_writes } => format!("over, {lost_writes} writes left behind"),
+            Stage::Unknown => "unknown".into(),
         }
     }
 

@@ -6,6 +6,7 @@ use super::error::Obstacle;
 use super::new_server::{NewServer, Stage};
 use super::old_server::OldServer;
 use alloc::collections::BTreeSet;
+use alloc::string::String;
 use zk_types::mutant;
 
 /// The number of transactions by which a new server may lag at the cutover.
@@ -30,7 +31,7 @@ pub enum Step {
     Wait(Obstacle),
     /// Fail without requesting the cutover.
     Refuse(Obstacle),
-    /// The new ensemble accepts writes.
+    /// A new server states that it was migrated, and that the new ensemble accepts writes.
     Done,
 }
 
@@ -47,9 +48,12 @@ impl Plan {
         if new.is_empty() {
             return Some(Step::Refuse(Obstacle::NoNewServers));
         }
-        let migrated = stages(new).filter(|stage| matches!(stage, Stage::Migrated { .. }));
-        if migrated.count() == new.len() {
-            return Some(Step::Done);
+        if let Some(migrated) = find(new, |stage| matches!(stage, Stage::Migrated { .. })) {
+            return Some(self.after_cutover(new, migrated));
+        }
+        let is_bootstrapping = stages(new).any(|stage| stage == Stage::Bootstrapping);
+        if !is_bootstrapping && let Some(own) = find(new, |stage| stage == Stage::Unknown) {
+            return Some(self.without_evidence(new, own));
         }
         if let Some(version) = missed_cutover(new) {
             // A server that was not named may have the data.
@@ -93,6 +97,35 @@ impl Plan {
         }
     }
 
+    /// The next step once a server states that it was migrated. Only that statement shows success:
+    /// an ensemble that never migrated can have any epoch and any data.
+    fn after_cutover(&self, new: &[Answer<NewServer>], migrated: String) -> Step {
+        let is_earlier = |stage| !matches!(stage, Stage::Migrated { .. } | Stage::Unknown);
+        if let Some(server) = find(new, is_earlier) {
+            return Step::Wait(Obstacle::NotJoined(server));
+        }
+        let mut answers = new.iter().flat_map(|(_, new)| new);
+        if !answers.any(|new| new.stage != Stage::Unknown && new.has_leader) {
+            return Step::Wait(Obstacle::NoLeader(migrated));
+        }
+        // An observer does not serve for a moment after the cutover. A later run does not wait,
+        // because the server may be gone for good, and a quorum has the data.
+        let unavailable = unavailable(new).filter(|_| self.requested_cutover);
+        unavailable.map_or(Step::Done, Step::Wait)
+    }
+
+    /// The next step if a server serves its own data, and none states that it was migrated.
+    fn without_evidence(&self, new: &[Answer<NewServer>], own: String) -> Step {
+        if let Some(migrating) = find(new, |stage| stage != Stage::Unknown) {
+            return self.on_obstacle(Obstacle::Mixed { own, migrating });
+        }
+        match unavailable(new) {
+            Some(obstacle) => self.on_obstacle(obstacle),
+            // No wait can bring the evidence back.
+            None => Step::Refuse(Obstacle::NotMigrating(own)),
+        }
+    }
+
     /// A request for the cutover may still take effect, so after one the command can no longer
     /// refuse.
     pub(super) fn on_obstacle(&self, obstacle: Obstacle) -> Step {
@@ -106,6 +139,27 @@ impl Plan {
 
 fn stages(new: &[Answer<NewServer>]) -> impl Iterator<Item = Stage> {
     new.iter().flat_map(|(_, new)| new).map(|new| new.stage)
+}
+
+/// The address of the first server at a matching stage.
+fn find(new: &[Answer<NewServer>], matches: impl Fn(Stage) -> bool) -> Option<String> {
+    let mut servers = new.iter();
+    let found = servers.find(|(_, new)| new.as_ref().is_ok_and(|new| matches(new.stage)));
+    found.map(|(server, _)| server.clone())
+}
+
+fn unavailable(new: &[Answer<NewServer>]) -> Option<Obstacle> {
+    new.iter().find_map(|(server, answer)| {
+        let (server, why) = (server.clone(), answer.clone().err()?);
+        Some(Obstacle::NewServerUnavailable { server, why })
+    })
+}
+
+/// Whether the answers leave open if the new ensemble has the old one's data.
+pub(super) fn is_undecided(new: &[Answer<NewServer>]) -> bool {
+    let shows_cutover = |stage| matches!(stage, Stage::Bootstrapping | Stage::Migrated { .. });
+    let is_silent = stages(new).next().is_none() || stages(new).any(|it| it == Stage::Unknown);
+    !new.is_empty() && is_silent && !stages(new).any(shows_cutover)
 }
 
 /// The version of the cutover znode, if every new server missed that cutover.
@@ -172,26 +226,6 @@ fn check_drained(new: &[Answer<NewServer>], old: &[Answer<OldServer>]) -> Result
             && zxid.saturating_add(LAG_MAX) < newest
         {
             return Err(Obstacle::Lagging(server.clone()));
-        }
-    }
-    Ok(())
-}
-
-/// Checks that servers which report no migration have been through one: the cutover skips a
-/// thousand epochs.
-pub(super) fn check_migrated(
-    new: &[Answer<NewServer>],
-    old: &[Answer<OldServer>],
-) -> Result<(), Obstacle> {
-    let epochs = old
-        .iter()
-        .flat_map(|(_, old)| old)
-        .map(|old| old.zxid >> 32);
-    let old_epoch = epochs.max();
-    for (server, new) in new {
-        let epoch = new.iter().find_map(|new| Some(new.zxid? >> 32));
-        if epoch.is_some() && epoch <= old_epoch {
-            return Err(Obstacle::NotMigrating(server.clone()));
         }
     }
     Ok(())

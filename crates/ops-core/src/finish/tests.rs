@@ -116,6 +116,15 @@ struct Servers {
     mntr: &'static str,
     writes: Vec<Write>,
     write_result: Result<(), WriteError>,
+    /// The new servers' mode, and the settings that `n2` lacks.
+    mode: &'static str,
+    lacks: Settings,
+    /// The version of the old ensemble's cutover znode.
+    cutover: Option<i32>,
+    /// The stages after the cutover.
+    outcome: [Stage; 2],
+    /// Each with the number of writes before it.
+    warnings: Vec<(usize, String)>,
 }
 
 impl Servers {
@@ -127,6 +136,20 @@ impl Servers {
             mntr: "mntr is not executed because it is not in the whitelist.\n",
             writes: Vec::new(),
             write_result: Ok(()),
+            mode: "follower",
+            lacks: Settings::default(),
+            cutover: None,
+            outcome: [MIGRATED; 2],
+            warnings: Vec::new(),
+        }
+    }
+
+    /// The old ensemble has had a cutover.
+    fn after_cutover(new: [Stage; 2]) -> Servers {
+        Servers {
+            new,
+            cutover: Some(0),
+            ..Servers::new()
         }
     }
 
@@ -135,11 +158,15 @@ impl Servers {
         match (&server[..1], word) {
             ("n", _) => {
                 let lines = self.new[usize::from(id) - 1].srvr_lines(ServerId(id.into()));
-                Ok(format!("Zxid: 0x3ed00000000\n{lines}Mode: observer\n"))
+                let lacks = Some(self.lacks).filter(|_| id == 2).unwrap_or_default();
+                let (lacks, mode) = (lacks.srvr_line(), self.mode);
+                Ok(format!("Zxid: 0x3ed00000000\n{lines}{lacks}Mode: {mode}\n"))
             }
             ("o", "srvr") => {
                 let mode = if id == 1 { "leader" } else { "follower" };
-                Ok(format!("Connections: 1\nZxid: 0x500000007\nMode: {mode}\n"))
+                Ok(format!(
+                    "Zookeeper version: 3.9.5\nConnections: 1\nZxid: 0x500000007\nMode: {mode}\n"
+                ))
             }
             ("o", "mntr") => Ok(self.mntr.into()),
             _ => Err("connection refused".into()),
@@ -150,7 +177,10 @@ impl Servers {
         self.writes.push(write);
         self.new = match self.new {
             [LATE, LATE] => [following(false, Some(3)); 2],
-            [Stage::Following { .. }, _] => [MIGRATED; 2],
+            [Stage::Following { .. }, _] => {
+                self.cutover = Some(0);
+                self.outcome
+            }
             other => other,
         };
     }
@@ -171,13 +201,20 @@ impl Servers {
                 Some(Output::Identify { server }) => {
                     let session = SessionId(i64::from(id_of(&server)) << 56 | 7);
                     let identity = Identity::new(session, self.config.as_bytes());
+                    let identity = identity.with_cutover_version(self.cutover);
                     Input::Identified((server, Ok(identity)))
                 }
-                Some(Output::Write { write, .. }) => {
+                Some(Output::Write { write, servers }) => {
+                    let are_new = servers.iter().all(|server| server.starts_with('n'));
+                    assert!(write != Write::Delete || are_new, "{servers:?}");
                     self.apply(write);
                     Input::Written(self.write_result.clone())
                 }
                 Some(Output::Progress(_)) => continue,
+                Some(Output::Warning(text)) => {
+                    self.warnings.push((self.writes.len(), text));
+                    continue;
+                }
                 Some(Output::Finished(result)) => return result.map_err(|error| error.to_string()),
                 None => {
                     now = finish.next_deadline().expect("a deadline is set");
@@ -280,18 +317,86 @@ fn a_forbidden_write_ends_the_command() {
     assert!(error.contains("--auth"), "{error}");
 }
 
+const CANNOT_TELL: &str = "cannot tell whether the data was migrated";
+
 #[test]
-fn a_server_that_never_migrated_is_detected_by_its_epoch() {
-    let new = |zxid: u64| {
-        let srvr = format!("Zxid: {zxid:#x}\nMode: leader\n");
-        [("n1".to_string(), NewServer::parse(&srvr))]
+fn servers_that_state_nothing_prove_nothing() {
+    // Their epoch is a thousand above the old one's, as after a migration or a rehearsal.
+    for cutover in [None, Some(0)] {
+        for (other, new, old) in [
+            (Stage::Unknown, NEW, OLD),
+            (Stage::Unknown, NEW, "x1"),
+            (Stage::Unknown, "n1,x2", OLD),
+            (Stage::Unknown, "x1,x2", OLD),
+            (READY, NEW, OLD),
+            (LATE, NEW, OLD),
+            (Stage::Disconnected, NEW, OLD),
+        ] {
+            let mut servers = Servers::after_cutover([Stage::Unknown, other]);
+            servers.cutover = cutover;
+            servers.refuses(new, old, &[], CANNOT_TELL);
+            servers.refuses(new, old, &[], HOW_TO_COMPARE);
+        }
+    }
+}
+
+#[test]
+fn a_restart_of_all_servers_during_the_command_is_no_refusal() {
+    let mut servers = Servers::new();
+    servers.outcome = [Stage::Unknown; 2];
+    let error = servers.finish(NEW, OLD, &[]).unwrap_err();
+    assert!(error.starts_with(CANNOT_TELL), "{error}");
+}
+
+#[test]
+fn one_statement_suffices_unless_another_server_states_an_earlier_stage() {
+    let migrated = Stage::Migrated { lost_writes: 0 };
+    for (new, old, warnings) in [(NEW, OLD, 0), (NEW, "x1", 0), ("n1,o2", OLD, 1)] {
+        let mut servers = Servers::after_cutover([migrated, Stage::Unknown]);
+        assert_eq!(servers.finish(new, old, &[]), Ok(()));
+        assert_eq!(servers.warnings.len(), warnings);
+    }
+    for earlier in [Stage::Disconnected, READY, LATE, Stage::Bootstrapping] {
+        let mut servers = Servers::after_cutover([migrated, earlier]);
+        servers.refuses(NEW, OLD, &[], "n2 has yet to join");
+    }
+    let mut servers = Servers::after_cutover([migrated; 2]);
+    servers.mode = "looking";
+    servers.refuses(NEW, OLD, &[], "n1 was migrated, but has no leader");
+}
+
+#[test]
+fn a_migration_from_another_old_ensemble_is_no_success() {
+    for cutover in [None, Some(1)] {
+        let mut servers = Servers::after_cutover([MIGRATED; 2]);
+        servers.cutover = cutover;
+        servers.refuses(NEW, "x1,o2", &[], "the old server o2 has no cutover");
+    }
+}
+
+#[test]
+fn a_missing_setting_is_named_once_before_the_cutover_and_lost_writes_after_it() {
+    let mut servers = Servers::new();
+    servers.lacks.insert(Setting::EnforceQuota);
+    assert_eq!(servers.finish(NEW, OLD, &[]), Ok(()));
+    let [(0, setting), (2, lost)] = &servers.warnings[..] else {
+        panic!("{:?}", servers.warnings);
     };
-    let old = OldServer::parse("Zxid: 0x500000100\nMode: leader\n", None);
-    let old = [("o1".to_string(), old), ("o2".into(), Err("down".into()))];
-    assert_eq!(plan::check_migrated(&new(0x3ee_0000_0001), &old), Ok(()));
-    let refusal = Err(Obstacle::NotMigrating("n1".into()));
-    assert_eq!(plan::check_migrated(&new(0x1_0000_0000), &old), refusal);
-    assert_eq!(plan::check_migrated(&new(0x1_0000_0000), &old[1..]), Ok(()));
+    assert!(setting.starts_with("n2 ") && setting.contains("enforceQuota=true"));
+    assert!(lost.contains("not migrated: 12"), "{lost}");
+
+    let srvr = "Migration: apart\nMigration needs: later enforceQuota\nMode: looking\n";
+    assert_eq!(NewServer::parse(srvr).unwrap().lacks, servers.lacks);
+}
+
+#[test]
+fn a_refusal_after_an_abort_does_not_claim_that_nothing_was_changed() {
+    let mut servers = Servers::after_cutover([LATE; 2]);
+    let error = servers.finish(NEW, "o1", &[]).unwrap_err();
+    assert!(
+        error.starts_with("the earlier cutover was aborted"),
+        "{error}"
+    );
 }
 
 #[cfg(mutants)]

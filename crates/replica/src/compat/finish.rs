@@ -114,6 +114,8 @@ pub enum Stage {
         /// Writes that the old ensemble accepted after the cutover.
         left_behind: u64,
     },
+    /// It serves its own data, and states nothing about a migration.
+    Unknown,
 }
 
 impl Stage {
@@ -140,6 +142,7 @@ impl Stage {
             Ok(new::Stage::Migrated { lost_writes }) => Stage::Moved {
                 left_behind: lost_writes,
             },
+            Ok(new::Stage::Unknown) => Stage::Unknown,
             Ok(_) => Stage::Apart,
         }
     }
@@ -164,6 +167,7 @@ impl Stage {
                 servers,
             },
             Stage::Beginning => new::Stage::Bootstrapping,
+            Stage::Unknown => new::Stage::Unknown,
             Stage::Moved { left_behind } => new::Stage::Migrated {
                 lost_writes: left_behind,
             },

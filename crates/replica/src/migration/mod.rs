@@ -14,6 +14,7 @@
 //! history does not contain before the cutover is sent again to the new leader, so each request
 //! takes effect once.
 
+pub(crate) mod needs;
 mod outcome;
 mod pending;
 
@@ -85,6 +86,8 @@ pub(crate) struct Migrator {
     members: usize,
     /// The version of the cutover znode, if a cutover was aborted.
     aborted: Option<i32>,
+    /// The settings that the old ensemble's znodes have needed so far; see [`needs`].
+    pub(crate) lacks: finish::Settings,
     effects: VecDeque<Effect>,
 }
 
@@ -168,6 +171,7 @@ impl Migrator {
             digest_mismatches: 0,
             members,
             aborted: None,
+            lacks: finish::Settings::default(),
             effects: VecDeque::new(),
         }
     }

@@ -82,7 +82,7 @@ pub(super) fn written_path(txn: &Txn) -> Option<&str> {
 }
 
 /// The parts of a multi, or the transaction itself.
-fn parts_of(txn: &Txn) -> &[Txn] {
+pub(super) fn parts_of(txn: &Txn) -> &[Txn] {
     if let Txn::Multi(parts) = txn {
         parts
     } else {

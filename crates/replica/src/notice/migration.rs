@@ -1,9 +1,12 @@
 //! The notices about a migration.
 
 use super::Level;
+use crate::advice::advice_for_first_election;
 use alloc::string::String;
+use alloc::vec::Vec;
 use core::fmt;
-use zk_types::{SessionId, Zxid};
+use core::time::Duration;
+use zk_types::{ServerId, SessionId, Zxid};
 
 /// An event in a migration from an Apache ensemble.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,8 +54,18 @@ pub enum Migration {
         /// The write's zxid in the old ensemble.
         zxid: Zxid,
     },
-    /// This server has its own data, so `migrate.from` can be removed from its settings.
+    /// This server ignores `migrate.from`, because it has its own data. It does not know whether
+    /// that was migrated.
     Forgettable,
+    /// In place of [`super::Notice::Waiting`]: a new ensemble that begins with data, as after a
+    /// cutover or an import, waits for all of its servers.
+    #[non_exhaustive]
+    FirstElection {
+        /// For how long this server has not served.
+        waited: Duration,
+        /// The unreachable members.
+        unreachable: Vec<ServerId>,
+    },
 }
 
 impl Migration {
@@ -67,6 +80,7 @@ impl Migration {
             | Migration::Unfit { .. }
             | Migration::Late
             | Migration::LeftBehind { .. }
+            | Migration::FirstElection { .. }
             | Migration::Forgettable => Level::Warn,
             Migration::Differs { .. } => Level::Error,
         }
@@ -88,7 +102,8 @@ impl Migration {
                  migration, but restart this server so that it fetches all data again"
             ),
             Migration::Late => f.write_str(
-                "missed the cutover, and is waiting for another new server that has the data",
+                "missed the cutover, and is waiting for another new server that has the data; if \
+                 there is none, `vivarium migrate finish` aborts that cutover and tries again",
             ),
             Migration::CalledOff => f.write_str("the cutover was aborted"),
             Migration::Begun { zxid } => write!(
@@ -100,7 +115,8 @@ impl Migration {
                  old one",
             ),
             Migration::Joining => f.write_str(
-                "the cutover has happened; fetching the data from the other new servers",
+                "another new server already has data, so this one stops observing the old ensemble, \
+                 and will fetch the new ensemble's data",
             ),
             Migration::LeftBehind {
                 path,
@@ -109,11 +125,21 @@ impl Migration {
             } => write!(
                 f,
                 "session {session} wrote {path} on the old ensemble (zxid {zxid}) after the \
-                 cutover; this write was not migrated, so stop the old servers"
+                 cutover; this write was not migrated, so point that client at the new servers"
             ),
             Migration::Forgettable => f.write_str(
-                "ignores migrate.from, because it has its own data; remove the setting, or empty \
-                 the data directories to migrate",
+                "ignores migrate.from, because it has its own data, and cannot tell whether that \
+                 was migrated. Remove the setting if `vivarium migrate finish` has succeeded; \
+                 otherwise keep the old servers, and run `vivarium migrate status`",
+            ),
+            Migration::FirstElection {
+                waited,
+                unreachable,
+            } => write!(
+                f,
+                "has not served clients for {} s: {}",
+                waited.as_secs(),
+                advice_for_first_election(unreachable)
             ),
         }
     }

@@ -1,13 +1,13 @@
 //! Says why this server does not serve or has no vote, and how much more the ensemble can lose.
 
 use super::Replica;
-use crate::advice::advice;
-use crate::notice::Notice;
+use crate::advice::{advice, advice_for_first_election};
+use crate::notice::{Migration, Notice};
 use crate::report::Mode;
 use server_metrics::status::{Availability, Reason};
 use zab_core::Role;
 use zab_node::links::{Need, Waiting};
-use zk_types::mutant;
+use zk_types::{Zxid, mutant};
 
 impl Replica {
     /// Why this server does not serve or has no vote; `None` if it lacks nothing.
@@ -41,7 +41,11 @@ impl Replica {
         availability.reason = self.waiting().map(|waiting| {
             let mut reason = Reason::default();
             reason.name = waiting.need.name().into();
-            reason.message = advice(&waiting.need, &waiting.unreachable);
+            reason.message = if self.begins_with_data(&waiting) {
+                advice_for_first_election(&waiting.unreachable)
+            } else {
+                advice(&waiting.need, &waiting.unreachable)
+            };
             let lacks_vote = waiting.need == Need::Vote;
             mutant!("ready-without-a-vote", lacks_vote = false);
             reason.is_ready = self.is_serving() && !lacks_vote;
@@ -64,7 +68,22 @@ impl Replica {
     pub(super) fn report_waiting(&mut self) {
         // A migration reports its own progress.
         if let Some(waiting) = self.waiting().filter(|it| it.need != Need::Migration) {
-            self.notify(Notice::of_waiting(waiting));
+            self.notify(if self.begins_with_data(&waiting) {
+                Notice::Migration(Migration::FirstElection {
+                    waited: waiting.waited,
+                    unreachable: waiting.unreachable,
+                })
+            } else {
+                Notice::of_waiting(waiting)
+            });
         }
+    }
+
+    /// Whether this server waits for the first election of an ensemble that already has data. The
+    /// usual advice names `vivarium init`, which refuses a server that has data, and lets empty
+    /// ones begin without it.
+    fn begins_with_data(&self, waiting: &Waiting) -> bool {
+        let has_data = || self.knows_of_data || self.zab.summary().last > Zxid::ZERO;
+        waiting.need == Need::AllMembers && has_data()
     }
 }

@@ -6,14 +6,14 @@ use super::{Replica, Work};
 use crate::audit::Audit;
 use crate::io::Output;
 use crate::messages::{RequestTag, Scope, ToLeader};
-use crate::migration::{Effect, Migrator, is_cutover_txn, refusal_of};
+use crate::migration::{Effect, Migrator, is_cutover_txn, needs, refusal_of};
 use crate::notice::{Migration, Notice};
 use crate::order::Order;
 use crate::state::DurableBase;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use apache_peer::{Input as PeerInput, Transaction};
-use ops_core::finish::{CUTOVER_ZNODE, Stage};
+use ops_core::finish::{CUTOVER_ZNODE, Setting};
 use zab_core::io::{Input as ZabInput, Message};
 use zab_core::{LinkId, Role, Vote};
 use zk_types::{Epoch, PeerRole, Promise, SessionId, Standing, Txn, TxnHeader, Zxid, mutant};
@@ -22,11 +22,23 @@ impl Replica {
     /// The migration's stage as `srvr` shows it, or `None` if this server is not migrating
     /// ([`crate::Settings::migrate_from`]).
     pub fn migration(&self) -> Option<String> {
-        self.migration_stage().map(Stage::phrase)
+        Some(self.migrator.as_ref()?.show().phrase())
     }
 
-    pub(super) fn migration_stage(&self) -> Option<Stage> {
-        self.migrator.as_ref().map(Migrator::show)
+    /// The lines about the migration in a response to `srvr`.
+    pub(super) fn migration_lines(&self) -> Option<String> {
+        let migrator = self.migrator.as_ref()?;
+        let mut lines = migrator.show().srvr_lines(self.config.me);
+        if migrator.follows() {
+            let mut lacks = migrator.lacks;
+            needs::note_quotas(&mut lacks, self.state.tree(), self.state.tree_config());
+            let memory = self.show_memory();
+            if memory.data_limit.is_some_and(|limit| memory.data > limit) {
+                lacks.insert(Setting::MemoryLimit);
+            }
+            lines += &lacks.srvr_line();
+        }
+        Some(lines)
     }
 
     fn cutover_version(&self) -> Option<i32> {
@@ -140,6 +152,8 @@ impl Replica {
             Effect::Notice(notice) => self.notify(notice),
             Effect::State(state) => {
                 if migrator.follows() {
+                    let config = self.state.tree_config();
+                    needs::note_snapshot(&mut migrator.lacks, &state.tree, config);
                     self.state.adopt(*state);
                 }
             }
@@ -172,6 +186,7 @@ impl Replica {
         let (header, txn) = (&transaction.header, &transaction.txn);
         let migrator = self.migrator.as_mut().expect("the server is migrating");
         let tag = migrator.take_pending(transaction);
+        needs::note_transaction(&mut migrator.lacks, txn, self.state.tree_config());
         let (order, mut view) = self.order();
         order.on_commit(header.zxid, &mut view);
         self.route_effects();
@@ -281,6 +296,7 @@ impl Replica {
             self.outputs.push_back(Output::PeerClose { link });
         }
         self.notify(Notice::Migration(Migration::Joining));
+        self.knows_of_data = true;
         self.state.drop_old_state();
         self.route_effects();
         let promise = Promise {

@@ -148,9 +148,7 @@ impl Replica {
             membership: &self.members,
             has_observer_masters: self.has_observer_masters,
             mode: self.clients.mode(),
-            migration: self
-                .migration_stage()
-                .map(|stage| stage.srvr_lines(self.config.me)),
+            migration: self.migration_lines(),
             follows_old_ensemble: matches!(self.role, Role::Following { leader, .. } if is_old_server(leader)),
             zab: Summary {
                 role: self.role,

@@ -277,6 +277,7 @@ impl Starting {
             state: self.state,
             zab,
             is_zab_paused: migrator.is_some(),
+            knows_of_data: false,
             migrator,
             role: Role::Looking,
             holds_connections: settings.holds_connections,

@@ -211,7 +211,9 @@ impl State {
     }
 
     pub(crate) fn undo_since(&self) -> Option<Instant> {
-        self.store.undo_since()
+        // The old ensemble's history is not in this server's log.
+        let is_own = self.migration == Migration::No;
+        self.store.undo_since().filter(|_| is_own)
     }
 
     /// See [`wal::Wal::free_bytes`].

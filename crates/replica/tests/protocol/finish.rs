@@ -64,7 +64,9 @@ fn stages_round_trip_through_srvr() {
         assert_eq!(Stage::read(&answer), stage, "{answer}");
     }
     let silent = "Zxid: 0x5\nMode: follower\n";
-    assert_eq!(Stage::read(silent), Stage::Moved { left_behind: 0 });
+    let silent = servers([Stage::read(silent), Stage::read(silent)]);
+    let why = refusal(next(&mut Finish::new(), &silent));
+    assert!(why.contains("no new server states a migration"), "{why}");
     let refusal = "This ZooKeeper instance is not currently serving requests";
     assert_eq!(Stage::read(refusal), Stage::Away(refusal.into()));
     assert_eq!(Old::read(refusal, None), Err(refusal.into()));

@@ -2,9 +2,10 @@
 //! `client-protocol.md` §3.3.
 
 use crate::refusals::assert_explained;
+use crate::starting_over::apache_synchronisation;
 use crate::support::*;
 use apache_peer::{Kind, Packet};
-use ops_core::finish::CUTOVER_ZNODE;
+use ops_core::finish::{CUTOVER_ZNODE, NewServer, Setting};
 use replica::Settings;
 use replica::io::Input;
 use std::time::Duration;
@@ -32,18 +33,31 @@ impl Migrating {
 
     /// `members` is the payload of NEWLEADER. Release 3.4 sends none.
     fn start_at(members: Option<&[u8]>) -> Migrating {
-        let mut settings = Settings::from(config());
+        Migrating::start_with(Settings::from(config()), members)
+    }
+
+    /// Connects to the leader, which has sent nothing yet.
+    fn dial(mut settings: Settings) -> Migrating {
         settings.migrate_from = vec![("old".into(), 2888)];
         let server = Standalone::start_on(MemoryDisk::default(), settings);
         let epoch = Zxid::marker(EPOCH);
         let mut migrating = Migrating {
             server,
-            tree: Tree::new(TreeConfig::new([1, 2])),
+            tree: Tree::new(TreeConfig {
+                extended_types: true,
+                sasl: true,
+                ..TreeConfig::new([1, 2])
+            }),
             last: epoch,
         };
         let link = migrating.server.dialled.expect("it dials the leader");
         migrating.server.input(Input::PeerConnected { link });
-        let version = 0x1_0000_i32.to_be_bytes();
+        migrating
+    }
+
+    fn start_with(settings: Settings, members: Option<&[u8]>) -> Migrating {
+        let mut migrating = Migrating::dial(settings);
+        let (epoch, version) = (migrating.last, 0x1_0000_i32.to_be_bytes());
         migrating.send_from_leader(&[
             Packet::new(Kind::LeaderInfo, epoch, Some(&version)),
             Packet::new(Kind::Diff, Zxid::ZERO, None),
@@ -104,6 +118,20 @@ impl Migrating {
         let mut payload = Vec::new();
         encode_txn(&header, &txn, &mut payload);
         self.send_from_leader(&[Packet::new(Kind::Inform, zxid, Some(&payload))]);
+    }
+
+    fn ask_word(&mut self, word: &str) -> String {
+        let (conn, bytes) = (self.server.connect_raw(), word.as_bytes());
+        self.server.input(Input::ClientBytes { conn, bytes });
+        self.run();
+        let sent = self.server.sent.remove(&conn).expect("an answer");
+        String::from_utf8_lossy(&sent).into_owned()
+    }
+
+    /// The settings that the response to `srvr` names as missing.
+    fn lacks(&mut self) -> Vec<Setting> {
+        let server = NewServer::parse(&self.ask_word("srvr")).expect("it serves");
+        server.lacks.iter().collect()
     }
 
     fn connect(&mut self) -> Client {
@@ -178,6 +206,90 @@ fn a_3_4_leader_gets_only_opcodes_that_it_supports() {
     let codes: Vec<i32> = received.iter().map(Received::err).collect();
     assert_eq!(codes, [0, ErrorCode::Unimplemented.code(), 0]);
     assert_explained(&mut migrating.server.notices, "migrate.from");
+}
+
+#[test]
+fn srvr_names_the_settings_that_the_old_data_needs() {
+    let mut settings = Settings::from(config());
+    settings.config.extended_types = false;
+    let mut migrating = Migrating::start_with(settings, Some(b""));
+    let mut client = migrating.connect();
+    let limits = "/zookeeper/quota/a/zookeeper_limits";
+    let soft_quota = [
+        create("/a", b"", 0),
+        create("/zookeeper/quota/a", b"", 0),
+        create(limits, b"count=5,bytes=-1", 0),
+        create("/zookeeper/quota/a/zookeeper_stats", b"count=0,bytes=0", 0),
+    ];
+    migrating.ask(&mut client, &soft_quota);
+    assert_eq!(migrating.lacks(), []);
+
+    let hard_quota = set(limits, b"count=-1,bytes=-1=;countHardLimit=5", -1);
+    let mut acl = open_acl().expect("it has an entry");
+    (acl[0].scheme, acl[0].id) = (Some("sasl".into()), Some("alice".into()));
+    let with_ttl = Request::Write(Op::Create(CreateOp {
+        call: CreateCall::Ttl,
+        path: Some("/b".into()),
+        data: None,
+        acl: Some(acl),
+        flags: 5,
+        ttl_ms: 1_000,
+    }));
+    migrating.ask(&mut client, &[hard_quota, with_ttl]);
+    let expected = [Setting::ExtendedTypes, Setting::EnforceQuota, Setting::Sasl];
+    assert_eq!(migrating.lacks(), expected);
+
+    // Another server finds the same in a snapshot, apart from what it allows.
+    let snapshot = apache_synchronisation(&migrating.server.replica);
+    for extended_types in [false, true] {
+        let mut settings = Settings::from(config());
+        settings.config.extended_types = extended_types;
+        let mut other = Migrating::dial(settings);
+        let (link, bytes) = (other.server.dialled.expect("it has dialled"), &snapshot[..]);
+        other.server.input(Input::PeerBytes { link, bytes });
+        assert_eq!(other.lacks(), expected[usize::from(extended_types)..]);
+    }
+}
+
+#[test]
+fn undo_reaches_nowhere_before_the_cutover() {
+    let mut migrating = Migrating::start();
+    migrating.server.advance(Duration::from_secs(3));
+    let mntr = migrating.ask_word("mntr");
+    assert!(mntr.contains("undo_reach_seconds\t0\n"), "{mntr}");
+}
+
+#[test]
+fn survivors_of_a_cutover_advise_a_replacement_and_never_init() {
+    let storage = Storage {
+        snapshot_txns: 100,
+        window_bytes_max: 1_000,
+    };
+    let mut ensemble = Ensemble::start(3, storage, 1);
+    let snapshot = apache_synchronisation(ensemble.replica(0));
+    let zxid = Zxid(ensemble.replica(0).applied().0 + 1);
+    let mut cutover = Vec::new();
+    Packet::new(Kind::Inform, zxid, Some(&created(zxid.0, 0, CUTOVER_ZNODE))).write(&mut cutover);
+    (0..3).for_each(|server| ensemble.stop_server(server));
+    ensemble.set_old_leader_listens(true);
+    *ensemble.disk(0) = MemoryDisk::default();
+    ensemble.set_migrate_from(0);
+    ensemble.start_server(0);
+    ensemble.advance(TICK / 5);
+    ensemble.send_from_old_leader(0, &[snapshot, cutover].concat());
+    let mut texts = Vec::new();
+    for _ in ["before a restart", "after it"] {
+        ensemble.advance(TICK * 30);
+        let reason = ensemble.replica(0).availability().reason;
+        texts.push(reason.expect("it waits").message);
+        texts.extend(ensemble.notices(0).iter().map(ToString::to_string));
+        ensemble.stop_server(0);
+        ensemble.start_server(0);
+    }
+    let count = |words| texts.iter().filter(|text| text.contains(words)).count();
+    assert!(count("start an empty one") >= 4, "{texts:?}");
+    assert_eq!(count("cannot tell whether"), 1, "{texts:?}");
+    assert_eq!(count("vivarium init"), 0, "{texts:?}");
 }
 
 #[test]

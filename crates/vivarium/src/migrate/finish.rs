@@ -39,6 +39,8 @@ pub(super) fn run(
                 return report(result, arguments, transport, log);
             } else if let Output::Progress(text) = output {
                 log.info(text);
+            } else if let Output::Warning(text) = output {
+                log.warn(text);
             } else {
                 requests.push(output);
             }
@@ -70,7 +72,12 @@ fn report(
             Ok(())
         }
         Err(error @ Error::TimedOut(_)) => {
-            Err(format!("{error}\n{}", status::table(arguments, transport)))
+            // The log escapes line ends, so each row is a message.
+            let table = status::table(arguments, transport);
+            for row in table.lines().filter(|row| !row.is_empty()) {
+                log.warn(row);
+            }
+            Err(error.to_string())
         }
         Err(error) => Err(error.to_string()),
     }
@@ -89,7 +96,7 @@ fn execute(request: Output, transport: &Transport, auth: &[String]) -> Input {
         Output::Write { servers, write } => {
             Input::Written(write_cutover_znode(transport, &servers, auth, write))
         }
-        Output::Progress(_) | Output::Finished(_) | _ => {
+        Output::Progress(_) | Output::Warning(_) | Output::Finished(_) | _ => {
             unreachable!("this output is not a request")
         }
     }
@@ -108,7 +115,17 @@ fn identify(transport: &Transport, server: &str, auth: &[String]) -> Result<Iden
     let request = client.get_data("/zookeeper/config");
     let config = response::within(&client, response::timeout(&client), request)?;
     let config = config.map(|node| node.data).unwrap_or_default();
-    Ok(Identity::new(session, &config))
+    let identity = Identity::new(session, &config);
+    let request = client.get_data(CUTOVER_ZNODE);
+    Ok(
+        match response::within(&client, response::timeout(&client), request)? {
+            Ok(node) => identity.with_cutover_version(Some(node.stat.version)),
+            Err(error) if error.code() == Some(ErrorCode::NoNode) => {
+                identity.with_cutover_version(None)
+            }
+            Err(_) => identity,
+        },
+    )
 }
 
 fn write_cutover_znode(

@@ -3,7 +3,7 @@
 
 use super::{ask, concurrently};
 use crate::cli::MigrateArguments;
-use ops_core::finish::{NewServer, OldServer, Stage};
+use ops_core::finish::{HOW_TO_COMPARE, NewServer, OldServer, Setting, Settings, Stage};
 use serde_json::{Value, json};
 use vivarium_shell::Transport;
 use vivarium_shell::four_letter::servers;
@@ -14,10 +14,10 @@ type States<T> = Vec<(String, Result<T, String>)>;
 fn query(
     arguments: &MigrateArguments,
     transport: &Transport,
-) -> (States<Stage>, States<OldServer>) {
+) -> (States<NewServer>, States<OldServer>) {
     let new = concurrently(servers(&arguments.server), |server| {
         let new = ask(transport, &server, "srvr").and_then(|srvr| NewServer::parse(&srvr));
-        (server, new.map(|new| new.stage))
+        (server, new)
     });
     let old = servers(arguments.old.as_deref().unwrap_or_default());
     let old = concurrently(old, |server| {
@@ -32,8 +32,11 @@ fn query(
 pub(super) fn table(arguments: &MigrateArguments, transport: &Transport) -> String {
     let (new, old) = query(arguments, transport);
     let mut text = format!("{:<28}STAGE\n", "NEW SERVER");
-    for (server, stage) in new {
-        let stage = stage.map_or_else(|why| format!("does not serve: {why}"), describe);
+    for (server, new) in &new {
+        let stage = match new {
+            Ok(new) => describe(new.stage),
+            Err(why) => format!("does not serve: {why}"),
+        };
         text += &format!("{server:<28}{stage}\n");
     }
     if arguments.old.is_some() {
@@ -45,25 +48,46 @@ pub(super) fn table(arguments: &MigrateArguments, transport: &Transport) -> Stri
                 let (zxid, addresses) = (format!("{:#x}", old.zxid), old.addresses.join(" "));
                 format!("{server:<28}{zxid:<16}{} {addresses}\n", old.clients)
             }
-            Err(why) => format!("{server:<28}down: {why}\n"),
+            Err(why) => format!("{server:<28}not available: {why}\n"),
         };
+    }
+    text + &notes(&new)
+}
+
+/// What follows from the new servers' states, in a paragraph each.
+fn notes(new: &States<NewServer>) -> String {
+    let (mut text, mut named) = (String::new(), Settings::default());
+    for (server, new) in new {
+        for setting in new.iter().flat_map(|new| new.lacks.iter()) {
+            if named.insert(setting) {
+                text += &format!(
+                    "\nWARNING: {server} lacks a setting: {setting} on every new server, and restart them one at a \
+                     time.\n"
+                );
+            }
+        }
+    }
+    let stages = || new.iter().flat_map(|(_, new)| new).map(|new| new.stage);
+    if stages().any(|stage| stage == Stage::Unknown)
+        && !stages().any(|stage| matches!(stage, Stage::Bootstrapping | Stage::Migrated { .. }))
+    {
+        text += &format!(
+            "\nThis command cannot tell whether the data was migrated. {HOW_TO_COMPARE}.\n"
+        );
     }
     text
 }
 
 pub(super) fn json(arguments: &MigrateArguments, transport: &Transport) -> Value {
     let (new, old) = query(arguments, transport);
-    let new = new.into_iter().map(|(server, stage)| match stage {
-        Ok(Stage::Disconnected) => json!({ "server": server, "stage": "disconnected" }),
-        Ok(Stage::Following { zxid, diverged, .. }) => {
-            json!({ "server": server, "stage": "following", "zxid": format!("{zxid:#x}"), "diverged": diverged })
+    let new = new.into_iter().map(|(server, new)| match new {
+        Ok(new) => {
+            let mut row = stage_json(&server, new.stage);
+            if new.lacks != Settings::default() {
+                row["lacks"] = new.lacks.iter().map(Setting::name).collect();
+            }
+            row
         }
-        Ok(Stage::Late { .. }) => json!({ "server": server, "stage": "late" }),
-        Ok(Stage::Bootstrapping) => json!({ "server": server, "stage": "bootstrapping" }),
-        Ok(Stage::Migrated { lost_writes }) => {
-            json!({ "server": server, "stage": "migrated", "lost_writes": lost_writes })
-        }
-        Ok(other) => json!({ "server": server, "stage": other.phrase() }),
         Err(why) => json!({ "server": server, "error": why }),
     });
     let old = old.into_iter().map(|(server, old)| match old {
@@ -74,6 +98,21 @@ pub(super) fn json(arguments: &MigrateArguments, transport: &Transport) -> Value
         Err(why) => json!({ "server": server, "error": why }),
     });
     json!({ "new": new.collect::<Value>(), "old": old.collect::<Value>() })
+}
+
+fn stage_json(server: &str, stage: Stage) -> Value {
+    match stage {
+        Stage::Disconnected => json!({ "server": server, "stage": "disconnected" }),
+        Stage::Following { zxid, diverged, .. } => {
+            json!({ "server": server, "stage": "following", "zxid": format!("{zxid:#x}"), "diverged": diverged })
+        }
+        Stage::Late { .. } => json!({ "server": server, "stage": "late" }),
+        Stage::Bootstrapping => json!({ "server": server, "stage": "bootstrapping" }),
+        Stage::Migrated { lost_writes } => {
+            json!({ "server": server, "stage": "migrated", "lost_writes": lost_writes })
+        }
+        Stage::Unknown | _ => json!({ "server": server, "stage": stage.phrase() }),
+    }
 }
 
 fn describe(stage: Stage) -> String {
@@ -94,6 +133,7 @@ fn describe(stage: Stage) -> String {
             "serves in the new ensemble; writes to the old ensemble after the cutover, which were not migrated: \
              {lost_writes} (see the log)"
         ),
+        Stage::Unknown => "serves its own data, and states no migration".to_owned(),
         _ => stage.phrase(),
     }
 }

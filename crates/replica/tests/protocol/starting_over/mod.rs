@@ -143,7 +143,7 @@ fn encode(packets: &[Packet<'_>]) -> Vec<u8> {
 }
 
 /// What an Apache leader with the state of `source` sends to a new observer.
-fn apache_synchronisation(source: &Replica) -> Vec<u8> {
+pub(crate) fn apache_synchronisation(source: &Replica) -> Vec<u8> {
     let mut acls = Vec::new();
     (source.tree()).each_stored(&mut |node| acls.push((long_of(acls.len()), node.acl.to_vec())));
     let sessions: Vec<_> = source.sessions().iter().collect();
