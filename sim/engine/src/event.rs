@@ -153,6 +153,8 @@ pub(crate) enum OperatorEvent {
     Redirect(usize),
     /// Point every client at the old servers, and stop the new ones.
     Abort,
+    /// Restart the servers of an ensemble that was tried out, now with `migrate.from`.
+    EndTrial,
     /// Start the command.
     Run,
     /// A command's deadline may have come.

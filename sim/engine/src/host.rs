@@ -311,6 +311,9 @@ impl Host {
         server.members = self.members.clone();
         server.is_new = self.has_initialize_file;
         config::configure(&mut server, self.index, cx.settings);
+        if cx.settings.migration.is_some_and(|it| it.has_served) && cx.oracles.epochs() == 0 {
+            server.migrate_from.clear();
+        }
         server.memory_limit = self.raised_memory_limit.or(server.memory_limit);
         self.read_files(&mut server, cx);
         if let Some(Unmounted::Directory(missing)) = self.unmounted {

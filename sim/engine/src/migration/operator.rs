@@ -1,7 +1,8 @@
 //! The operator of a migration. It redirects the clients one by one and runs
 //! `vivarium migrate finish` until that succeeds. While faults last it also makes mistakes: it runs
 //! the command too early or twice at once, interrupts it, gets the lists of servers wrong, or
-//! aborts the migration and starts over.
+//! aborts the migration and starts over. Or it has tried the new ensemble out, which then never
+//! migrates.
 
 mod arguments;
 mod call;
@@ -11,11 +12,12 @@ use self::command::Command;
 use crate::environment::Effect;
 use crate::event::OperatorEvent;
 use crate::handle::Handle;
-use crate::host::context;
+use crate::host::{Host, context};
 use crate::migration::apache::Apache;
 use ops_core::finish::{Error, Obstacle};
 use sim_core::internal::{Micros, Node, Resolution, Rng, SocketEvent, Survival};
 use sim_model::collections::SortedMap;
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use sim_script::fault::{Crash, CrashKind};
@@ -35,7 +37,10 @@ pub(super) struct Operator {
     /// The commands that are running, by their number.
     commands: SortedMap<u64, Command>,
     started: u64,
-    /// How the last command ended; once `Ok`, it stays so.
+    /// How often new servers had started at the last write to the cutover znode.
+    starts_at_cutover: u64,
+    /// How the last command ended; once `Ok`, it stays so. It is also `Ok` once the operator has
+    /// compared the data, because the command could not tell.
     result: Option<Result<(), Error>>,
 }
 
@@ -51,6 +56,7 @@ impl Operator {
             is_at_old: vec![false; settings.clients],
             commands: SortedMap::new(),
             started: 0,
+            starts_at_cutover: 0,
             result: None,
         }
     }
@@ -74,6 +80,10 @@ impl Operator {
 
     pub(super) fn begin(&mut self, apache: &Apache, cx: &mut Handle<'_>) {
         cx.env.net.up(self.node, 1);
+        if self.setup.has_served {
+            let at = self.tick * 4 + self.rng.below(cx.env.settings.faults_end / 3);
+            return cx.env.queue.after(at, OperatorEvent::EndTrial.into());
+        }
         for client in 0..self.is_at_old.len() {
             if self.rng.percent(60) {
                 self.point_at_old(client, apache, cx);
@@ -111,7 +121,11 @@ impl Operator {
         cx: &mut Handle<'_>,
     ) -> Result<(), Violation> {
         let has_faults = self.makes_mistakes && !cx.env.settings.faults.is_empty();
+        if let OperatorEvent::CutoverCommitted = event {
+            self.starts_at_cutover = starts(cx);
+        }
         match event {
+            OperatorEvent::EndTrial if self.makes_mistakes => self.end_trial(cx),
             OperatorEvent::Redirect(client) => self.point_at_new(client, cx),
             OperatorEvent::Abort if self.will_abort => self.abort(apache, cx),
             OperatorEvent::Run => return self.start_command(apache, cx),
@@ -141,6 +155,7 @@ impl Operator {
                     .after(downtime + self.tick, OperatorEvent::Run.into());
             }
             OperatorEvent::Abort
+            | OperatorEvent::EndTrial
             | OperatorEvent::CutoverCommitted
             | OperatorEvent::PowerLoss(_) => {}
         }
@@ -173,6 +188,22 @@ impl Operator {
             self.restart(server, CrashKind::Process, downtime, cx);
         }
         self.plan(downtime, cx);
+    }
+
+    fn end_trial(&mut self, cx: &mut Handle<'_>) {
+        if cx.ensemble.oracles.epochs() == 0 {
+            return cx
+                .env
+                .queue
+                .after(self.tick, OperatorEvent::EndTrial.into());
+        }
+        note("adds migrate.from to the ensemble that was tried out", cx);
+        let downtime = self.rng.range(self.tick / 4, self.tick * 2);
+        for server in 0..cx.ensemble.hosts.len() {
+            self.restart(server, CrashKind::Process, downtime, cx);
+        }
+        let delay = downtime + self.rng.below(self.tick * 6);
+        cx.env.queue.after(delay, OperatorEvent::Run.into());
     }
 
     fn start_command(&mut self, apache: &mut Apache, cx: &mut Handle<'_>) -> Result<(), Violation> {
@@ -209,7 +240,13 @@ impl Operator {
         }
         let (new, old) = (options.new.join(","), options.old.join(","));
         note(&format!("runs migrate finish -s {new} --old {old}"), cx);
-        let command = Command::new(self.started, options, self.setup, cx.env.queue.now());
+        let is_named = |server| {
+            let mut names = options.new.iter();
+            names.any(|name| arguments::resolve(name, apache) == server)
+        };
+        let names_all = (0..cx.ensemble.hosts.len()).all(is_named);
+        let mut command = Command::new(self.started, options, self.setup, cx.env.queue.now());
+        command.names_all_new_servers = names_all;
         self.commands.insert(self.started, command);
         self.advance(self.started, apache, cx)
     }
@@ -229,12 +266,13 @@ impl Operator {
             return Ok(());
         };
         let result = command.advance(self.node, apache, &mut self.rng, cx)?;
+        let names_all = command.names_all_new_servers;
         if command.has_requested_cutover {
             // A client between two connections is invisible to the command, and would lose its
             // writes.
             self.point_all_at_new(cx);
         }
-        let Some(result) = result else {
+        let Some(mut result) = result else {
             return Ok(());
         };
         self.commands.remove(&number);
@@ -247,6 +285,13 @@ impl Operator {
                 }
             }
             Err(error) => note(&format!("reads: {error}"), cx),
+        }
+        if names_all
+            && matches!(result, Err(Error::CannotTell(Obstacle::NotMigrating(_))))
+            && self.accepts_cannot_tell(cx)?
+        {
+            note("compares the data", cx);
+            result = Ok(());
         }
         if let Err(
             Error::Refused(Obstacle::Diverged(server))
@@ -267,6 +312,21 @@ impl Operator {
             self.result = Some(result);
         }
         Ok(())
+    }
+
+    /// Every new server has answered, and none has stated a migration. That ends the operator's
+    /// work only if the evidence is really gone; otherwise a later command must find it.
+    fn accepts_cannot_tell(&self, cx: &Handle<'_>) -> Result<bool, Violation> {
+        Rule::MigrationFinished.checked();
+        let has_restarted =
+            cx.ensemble.oracles.has_cut_over() && starts(cx) > self.starts_at_cutover;
+        if !has_restarted && !self.setup.has_served {
+            let seen =
+                "migrate finish cannot tell, and no new server has restarted since a cutover";
+            return Err(Rule::MigrationFinished.violated(seen));
+        }
+        let mut running = cx.ensemble.hosts.iter().filter_map(Host::replica);
+        Ok(running.all(|replica| replica.migration().is_none()))
     }
 
     fn restart(&mut self, server: usize, kind: CrashKind, downtime: Micros, cx: &mut Handle<'_>) {
@@ -315,6 +375,11 @@ impl Operator {
             self.point_at_new(client, cx);
         }
     }
+}
+
+/// How often new servers have started.
+fn starts(cx: &Handle<'_>) -> u64 {
+    cx.ensemble.hosts.iter().map(|host| host.process).sum()
 }
 
 fn note(text: &str, cx: &mut Handle<'_>) {

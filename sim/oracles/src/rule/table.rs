@@ -666,8 +666,8 @@ rules! {
             "a cutover is aborted only if no new server has its data"
             "every commit of a write to the cutover znode: the new servers' disks";
         MigrationFinished M4 Safety "migration finished"
-            "`migrate finish` succeeds only when the new ensemble has a leader and the old data"
-            "every command that succeeds. That one succeeds at last is part of L1";
+            "`migrate finish` succeeds only when the new ensemble has a leader and the old data, and cannot tell only after a restart or a trial"
+            "every command that succeeds, or to which no new server states a migration. That one of them comes at last is part of L1";
         NoOldMembers M5 Safety "no old members"
             "after the cutover no server lists the old ensemble's members"
             "every step: `/zookeeper/config`";

@@ -24,6 +24,10 @@ pub struct Setup {
     /// Whether the new servers' status output lacks the `Migration state` line, as in earlier
     /// releases.
     pub phrases_only: bool,
+    /// Whether the new ensemble is tried out first: its servers get `migrate.from` only once it has
+    /// had a leader. They then keep their own data, and nothing is ever migrated.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_served: bool,
 }
 
 /// The version of Apache ZooKeeper.
@@ -64,8 +68,13 @@ impl Setup {
             ""
         };
         let aborts = if self.aborts { ", aborted once" } else { "" };
+        let served = if self.has_served {
+            ", to an ensemble that has served"
+        } else {
+            ""
+        };
         format!(
-            "migration from {} Apache {release} servers{down}{aborts}",
+            "migration from {} Apache {release} servers{down}{aborts}{served}",
             self.servers()
         )
     }

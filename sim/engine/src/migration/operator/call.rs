@@ -1,5 +1,5 @@
-//! One connection of `vivarium migrate finish`: a four-letter word, or a session with a single
-//! request.
+//! One connection of `vivarium migrate finish`: a four-letter word, or a session with one or two
+//! requests.
 
 use crate::handle::Handle;
 use ops_core::finish::{CUTOVER_ZNODE, Identity, Input, Output, Write, WriteError};
@@ -9,7 +9,7 @@ use zk_proto::{
     ConnectRequest, ConnectResponse, FRAME_BYTES_MAX_DEFAULT, FrameDecoder, Incoming, OpCode,
     ReplyHeader, Request, Response, Xid,
 };
-use zk_types::{CreateCall, CreateOp, Op, Perms, RawAcl, SessionId, Zxid};
+use zk_types::{CreateCall, CreateOp, ErrorCode, Op, Perms, RawAcl, SessionId, Zxid};
 
 const TIMEOUT: Micros = 2_000_000;
 
@@ -20,6 +20,8 @@ pub(super) struct Call {
     pub(super) ends_at: Micros,
     /// The response to a four-letter word, or the data that was read.
     received: Vec<u8>,
+    /// The reply to the read of the cutover znode: its version, or the error code.
+    cutover: Option<Result<i32, i32>>,
     frames: FrameDecoder,
     session: Option<SessionId>,
     /// The index of this connection's recording for the oracles. It has the handshake and the
@@ -34,6 +36,7 @@ impl Call {
             request,
             ends_at: now + TIMEOUT,
             received: Vec::new(),
+            cutover: None,
             frames: FrameDecoder::for_replies(FRAME_BYTES_MAX_DEFAULT),
             session: None,
             tap: None,
@@ -78,11 +81,12 @@ impl Call {
         {
             if self.session.is_some() {
                 let (header, body) = ReplyHeader::decode(frame).expect("servers send replies");
-                if matches!(self.request, Output::Identify { .. })
-                    && (header.xid, header.err) == (Xid(1), 0)
-                    && let Ok(Response::Data { data, .. }) = Response::decode(OpCode::GetData, body)
-                {
-                    self.received = data.unwrap_or_default().into_owned();
+                if matches!(self.request, Output::Identify { .. }) {
+                    match (header.xid, read_node(header.err, body)) {
+                        (Xid(1), Ok((data, _))) => self.received = data,
+                        (Xid(2), node) => self.cutover = Some(node.map(|(_, version)| version)),
+                        _ => {}
+                    }
                 }
                 continue;
             }
@@ -95,7 +99,13 @@ impl Call {
             if !response.is_refusal() {
                 self.session = Some(response.session);
                 request_for(&self.request).encode(Xid(1), out);
-                Request::Write(Op::CloseSession).encode(Xid(2), out);
+                let mut xid = Xid(2);
+                if matches!(self.request, Output::Identify { .. }) {
+                    let (path, watch) = (Some(CUTOVER_ZNODE.into()), false);
+                    Request::GetData { path, watch }.encode(xid, out);
+                    xid = Xid(3);
+                }
+                Request::Write(Op::CloseSession).encode(xid, out);
             }
         }
     }
@@ -114,9 +124,26 @@ impl Call {
         let session = self.session.ok_or_else(no_session);
         if let Output::Identify { server } = self.request {
             let identity = session.map(|session| Identity::new(session, &self.received));
+            let identity = identity.map(|identity| match self.cutover {
+                Some(Ok(version)) => identity.with_cutover_version(Some(version)),
+                Some(Err(code)) if code == ErrorCode::NoNode.code() => {
+                    identity.with_cutover_version(None)
+                }
+                Some(Err(_)) | None => identity,
+            });
             return Input::Identified((server, identity));
         }
         Input::Written(session.map(drop).map_err(WriteError::NoSession))
+    }
+}
+
+/// The data and version in a reply to `getData`, or its error code.
+fn read_node(err: i32, body: &[u8]) -> Result<(Vec<u8>, i32), i32> {
+    match Response::decode(OpCode::GetData, body) {
+        Ok(Response::Data { data, stat }) if err == 0 => {
+            Ok((data.unwrap_or_default().into_owned(), stat.version))
+        }
+        Ok(_) | Err(_) => Err(err),
     }
 }
 

@@ -26,6 +26,7 @@ pub(super) struct Command {
     calls: SortedMap<ConnNumber, Call>,
     wakes_at: Option<Micros>,
     pub(super) has_requested_cutover: bool,
+    pub(super) names_all_new_servers: bool,
 }
 
 impl Command {
@@ -38,6 +39,7 @@ impl Command {
             calls: SortedMap::new(),
             wakes_at: None,
             has_requested_cutover: false,
+            names_all_new_servers: false,
         }
     }
 
@@ -86,6 +88,10 @@ impl Command {
                 Output::Finished(result) => return Ok(Some(result.clone())),
                 Output::Progress(words) => {
                     note(&format!("reads: {words}"), cx);
+                    continue;
+                }
+                Output::Warning(words) => {
+                    note(&format!("is warned: {words}"), cx);
                     continue;
                 }
                 Output::Ask { server, .. } | Output::Identify { server } => server,

@@ -18,13 +18,18 @@ pub(super) fn settings(seed: u64) -> Settings {
     let is_fault_free = faults.is_empty();
     let is_3_4 = rng.percent(20);
     let observers = usize::from(!is_3_4 && rng.percent(30));
+    // A standalone server that has seen no write does migrate.
+    let has_served = !is_fault_free
+        && lite.servers - lite.observers > 1
+        && Rng::new(seed, Stream::Migration, 3).percent(12);
     let setup = Setup {
         release: if is_3_4 { Release::V3_4 } else { Release::V3_9 },
         observers,
         allows_all_words: is_3_4 || rng.percent(50),
         down: (!is_fault_free && rng.percent(15)).then(|| rng.index(VOTERS + observers)),
-        aborts: !is_fault_free && rng.percent(25),
+        aborts: !is_fault_free && rng.percent(25) && !has_served,
         phrases_only: rng.percent(20),
+        has_served,
     };
     let tick = if lite.has_defaults {
         lite.tick
