@@ -8,18 +8,28 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use vivarium_log::Log;
+use zoo_cfg::NextStart;
 use zoo_cfg::dynamic_config::{sync_directory_of, write_members};
 
 /// Reads the `initialize` file into the settings, and lets the server update the files. `config` is
 /// `None` for a server that is configured by arguments.
-pub(crate) fn attach(settings: &mut ServerSettings, config: Option<PathBuf>) {
+pub(crate) fn attach(settings: &mut ServerSettings, config: Option<PathBuf>, log: Log) {
     let [data_dir, _] = settings.directories.configured();
     let (initialize, me) = (Mark::of(data_dir), settings.replica.config.me);
     settings.replica.is_new = initialize.is_there();
     settings.file_writer = Some(Arc::new(move |update| {
         let (path, result) = match (update, &config) {
             (FileUpdate::Members { members, is_member }, Some(config)) => {
-                (&**config, write_members(config, me, members, *is_member))
+                let before = NextStart::read(config, me);
+                let written = write_members(config, me, members, *is_member);
+                // Even a failed write may have replaced a file.
+                if let Some((before, after)) = before.zip(NextStart::read(config, me)) {
+                    for warning in after.warnings_since(&before) {
+                        log.warn(format_args!("server {me}: {warning}"));
+                    }
+                }
+                (&**config, written)
             }
             (FileUpdate::RemoveInitialize, _) => (initialize.path(), remove(initialize.path())),
             _ => return Ok(()),

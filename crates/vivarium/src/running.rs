@@ -77,7 +77,7 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
         log.warn(warning);
     }
     let mut settings = basic_settings(server, log)?;
-    member_files::attach(&mut settings, path);
+    member_files::attach(&mut settings, path, log);
     settings.more_peer_listen = more_peer_listen;
     settings.replica.members = members;
     settings.replica.certificates = encryption.certificates;

@@ -68,6 +68,19 @@ fn a_server_joins_from_a_new_address_although_the_others_have_its_old_one() {
 }
 
 #[test]
+fn a_reconfiguration_that_drops_the_client_address_is_logged() {
+    let home = TestDir::new();
+    let [quorum, election, next] = free_ports();
+    let line = format!("server.1=127.0.0.1:{quorum}:{election}");
+    let more = format!("standaloneEnabled=false\nreconfigEnabled=true\nskipACL=yes\n{line}\n");
+    let mut server = Process::serve(&member(&home, 1, &more));
+    let line = format!("{line};{next}");
+    shell_ok(&server.address(), &["--wait", "reconfig", "-add", &line]);
+    server.wait_for_log("client port listens on all addresses instead of only 127.0.0.1");
+    server.stop();
+}
+
+#[test]
 fn a_reconfiguration_moves_the_client_port() {
     let home = TestDir::new();
     let [quorum, election, next] = free_ports();

@@ -20,9 +20,9 @@ initLimit=10
 syncLimit=5
 maxClientCnxns=200
 4lw.commands.whitelist=srvr,mntr,ruok
-server.1=zoo1:2888:3888
-server.2=zoo2:2888:3888
-server.3=zoo3:2888:3888
+server.1=zoo1:2888:3888;2181
+server.2=zoo2:2888:3888;2181
+server.3=zoo3:2888:3888;2181
 ";
 
 const INTRODUCTION: &str = "\

@@ -187,7 +187,7 @@ pub(super) fn client_address(
 }
 
 /// Whether two names or addresses belong to one machine. Equal texts need no look-up.
-fn is_same_host(one: &str, two: &str) -> bool {
+pub(super) fn is_same_host(one: &str, two: &str) -> bool {
     let addresses = |host: &str| {
         let found = (zk_types::without_needless_zone(host), 0)
             .to_socket_addrs()

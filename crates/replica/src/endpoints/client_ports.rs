@@ -1,6 +1,7 @@
 //! How the client ports follow a server's own `server.N` line.
 
 use crate::addresses::{ListenAddress, PortRole};
+use alloc::string::ToString;
 use alloc::vec::Vec;
 use core::net::{IpAddr, Ipv6Addr, SocketAddr};
 use zk_types::{ClientAddress, Member, is_wildcard_host};
@@ -47,16 +48,22 @@ impl ClientPorts {
         };
         match listeners.iter_mut().find(|it| it.role == PortRole::Client) {
             Some(open) if open.address.port() == wanted.port => {
-                self.plain.get_or_insert_with(|| wanted.clone());
+                self.plain
+                    .get_or_insert_with(|| as_open(wanted, open.address));
             }
             Some(open) => {
                 open.address.set_port(wanted.port);
-                // The next start resolves a new name.
-                if let Some(ip) = ip_for(&self.plain, Some(open.address)) {
+                // The next start resolves a new name. It also decides whether a port opens on all
+                // addresses, which a line without a host may not mean.
+                let is_wider =
+                    |ip: &IpAddr| ip.is_unspecified() && !open.address.ip().is_unspecified();
+                let ip = ip_for(&self.plain, Some(open.address));
+                if let Some(ip) = ip.filter(|ip| !is_wider(ip)) {
                     open.address.set_ip(ip);
                     self.plain = Some(wanted.clone());
                 }
-                self.plain.get_or_insert_with(|| wanted.clone());
+                self.plain
+                    .get_or_insert_with(|| as_open(wanted, open.address));
             }
             // The only client address of a line may be meant for TLS.
             None if self.may_open && own.secure_client.is_some() => {
@@ -74,8 +81,8 @@ impl ClientPorts {
     pub(super) fn outdated(&self, listeners: &[ListenAddress], own: &Member) -> Vec<PortRole> {
         let differs = |role, before: &Option<ClientAddress>, wanted: &ClientAddress| {
             find(listeners, role).is_none_or(|open| {
-                let has_host = before.as_ref().is_none_or(|it| it.host == wanted.host)
-                    || ip_of(&wanted.host) == Some(open.ip());
+                let before = before.clone().unwrap_or_else(|| as_open(wanted, open));
+                let has_host = before.host == wanted.host || ip_of(&wanted.host) == Some(open.ip());
                 open.port() != wanted.port || !has_host
             })
         };
@@ -90,6 +97,16 @@ impl ClientPorts {
             .chain(secure.then_some(PortRole::SecureClient))
             .collect()
     }
+}
+
+/// Stands for the earlier address of a port that no line has named. If the port is open on all
+/// addresses, it does not have a host that `wanted` names.
+fn as_open(wanted: &ClientAddress, open: SocketAddr) -> ClientAddress {
+    let mut address = wanted.clone();
+    if open.ip().is_unspecified() && !is_wildcard_host(&wanted.host) {
+        address.host = open.ip().to_string();
+    }
+    address
 }
 
 fn find(listeners: &[ListenAddress], role: PortRole) -> Option<SocketAddr> {

@@ -1,5 +1,6 @@
 //! Tests of address edits, dial routes, listeners and file updates.
 
+mod client_ports;
 mod warnings;
 
 use super::*;
@@ -708,52 +709,4 @@ fn a_link_that_was_admitted_without_a_history_id_is_checked_again() {
         }
     }
     assert_eq!(rejected, [accepted_link(3)]);
-}
-
-#[test]
-fn the_first_reconfiguration_can_open_the_plaintext_port() {
-    let [before, after] = ["a:8:9;;2", "a:8:9;1;2"].map(|line| Member::parse(line).unwrap());
-    let at = |role, port| ListenAddress::new(role, ([127, 0, 0, 1], port).into());
-    let open = [at(PortRole::SecureClient, 2), at(PortRole::Client, 1)];
-    let mut listeners = Listeners::new(open[..1].to_vec(), Some(&before));
-    listeners.on_serving(Some(&before));
-    assert_eq!(listeners.follow(Some(&after), &[]), Some(open.to_vec()));
-}
-
-#[test]
-fn client_ports_follow_the_line_or_ask_for_a_restart() {
-    use PortRole::{Client, SecureClient};
-    let line = |clients: &str| Member::parse(&format!("a:8:9{clients}")).unwrap();
-    let (plain, tls) = ((Client, 1), (SecureClient, 2));
-    let check = |open: &[(PortRole, u16)], lines: &[&str], ports: &[u16], restart: &[PortRole]| {
-        let listen = |&(role, port): &(PortRole, u16)| {
-            ListenAddress::new(role, ([127, 0, 0, 1], port).into())
-        };
-        let mut open: Vec<_> = open.iter().map(listen).collect();
-        let mut listeners = Listeners::new(open.clone(), Some(&line(lines[0])));
-        let mut outdated = Vec::new();
-        for own in lines[1..].iter().map(|clients| line(clients)) {
-            open = listeners.follow(Some(&own), &[]).unwrap_or(open);
-            outdated = listeners.need_restart(&own);
-            assert_eq!(listeners.need_restart(&own), []);
-        }
-        assert!(open.iter().all(|it| it.address.ip().is_loopback()));
-        let open: Vec<u16> = open.iter().map(|it| it.address.port()).collect();
-        assert_eq!((&*open, &*outdated), (ports, restart), "{lines:?}");
-    };
-    check(&[plain, tls], &[";1;2", ";;2"], &[2], &[]);
-    check(&[plain, tls], &[";1", ";2"], &[2], &[]);
-    let quorum = (PortRole::Quorum, 8);
-    check(&[plain, quorum], &[";1", ";;2"], &[8], &[SecureClient]);
-    check(&[plain, tls], &[";1;2", ";;2", ";3;2"], &[2, 3], &[]);
-    check(&[plain], &[";1", ";3"], &[3], &[]);
-    // The plaintext port comes from `clientPort`.
-    check(&[plain, tls], &[";;2", ";;2"], &[1, 2], &[]);
-    check(&[plain], &[";1", ""], &[1], &[]);
-    // The operator has removed it from the file only.
-    check(&[tls], &[";;2", ";1;2"], &[2], &[Client]);
-    check(&[tls], &[";2", ";2", ";3"], &[2], &[Client]);
-    check(&[plain], &[";1", ";b:1"], &[1], &[Client]);
-    check(&[plain, tls], &[";1;2", ";1;3"], &[1, 2], &[SecureClient]);
-    check(&[plain, tls], &[";1;2", ";1"], &[1, 2], &[SecureClient]);
 }

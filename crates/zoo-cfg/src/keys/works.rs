@@ -27,7 +27,8 @@ pub const TOPICS: &[Topic] = &[
             file_only(
                 "clientPortAddress",
                 "all addresses",
-                "Host name or address that the client port binds to. Empty means loopback.",
+                "Host name or address that the client port binds to. Empty means loopback. In an ensemble, write \
+                 [`;ADDRESS:2181`](membership.md#client-ports) in the `server.N` line instead.",
             ),
             file_only(
                 "tickTime",
