@@ -119,7 +119,7 @@ pub enum Notice {
         why: HoldFailure,
     },
     /// A new session got a longer timeout than its client asked for, because the leader is too far
-    /// away to keep a shorter one confirmed. Reported once.
+    /// away to keep a shorter one confirmed. Reported each time, so a log must throttle it.
     #[non_exhaustive]
     TimeoutLengthened {
         /// What the client asked for.

@@ -1,22 +1,22 @@
 //! Turns a server's events into log lines, for the binary's log and for standard error. Most
 //! repeats of a warning get the debug level.
 
-mod repeats;
+pub(crate) mod repeats;
 pub(crate) mod stderr;
 
+use crate::clock::Clock;
 use crate::event::{EventSink, ServerEvent, serves};
-use repeats::{Repeats, RepeatsByKey};
-use replica::{Level, MemoryPressure, Migration, Notice, PeerPort, RefusalReason, Restriction};
-use std::collections::BTreeMap;
-use std::{fmt, io};
+use repeats::{Omitted, Repeats, RepeatsByKey};
+use replica::{Level, MemoryPressure, Migration, Notice, RefusalReason, Restriction};
+use std::fmt;
 use zab_core::io::Note;
-use zk_types::{ServerId, SessionId, Standing};
+use zk_types::{Instant, SessionId, Standing};
 
 impl ServerEvent {
     /// A sink that passes the log lines of one server to `write`, with repeats throttled.
     #[doc(hidden)]
     pub fn logger(mut write: impl FnMut(Level, &dyn fmt::Display) + Send + 'static) -> EventSink {
-        let mut log = EventLog::default();
+        let (mut log, clock) = (EventLog::default(), Clock::start());
         Box::new(move |event| {
             if let ServerEvent::Replica(Notice::SessionsExpired { first, count }) = event {
                 for part in split_expired(first, *count) {
@@ -24,8 +24,8 @@ impl ServerEvent {
                 }
             } else if let Some((level, text)) = log.reword(event) {
                 write(level, &text);
-            } else if log.is_due(event) {
-                write(event.level(), event);
+            } else if let Some(omitted) = log.count(clock.now(), event) {
+                write(event.level(), &format_args!("{event}{omitted}"));
             } else {
                 write(Level::Debug, event);
             }
@@ -36,14 +36,14 @@ impl ServerEvent {
 /// The state that log lines depend on, mostly counters for throttling.
 #[derive(Default)]
 struct EventLog {
-    /// Why each server could not be reached the last time.
-    unreachable: BTreeMap<(ServerId, PeerPort), io::ErrorKind>,
+    dial_failures: RepeatsByKey,
     accept_failures: Repeats,
     disk_full: Repeats,
     slow_syncs: Repeats,
     ports_in_use: Repeats,
     unmigrated_writes: Repeats,
     watch_gaps: Repeats,
+    timeouts_lengthened: Repeats,
     peers_rejected: RepeatsByKey,
     quotas_exceeded: RepeatsByKey,
     /// Apart from `refusals`, because clients can create quotas until the keys run out.
@@ -78,7 +78,7 @@ impl EventLog {
             Notice::Diverged { .. } => self.has_diverged = true,
             Notice::Role(role) => {
                 if serves(*role) {
-                    self.unreachable.clear();
+                    self.dial_failures = RepeatsByKey::default();
                 }
                 let text = "changed role, but still rejects clients because it is not a member";
                 return self.is_removed.then_some((Level::Debug, text));
@@ -92,52 +92,62 @@ impl EventLog {
         None
     }
 
-    /// Counts an event, and returns whether it keeps its level.
-    fn is_due(&mut self, event: &ServerEvent) -> bool {
-        match event {
-            ServerEvent::Replica(notice) => self.is_notice_due(notice),
-            ServerEvent::DialFailed { peer, port, error } => {
-                self.unreachable.insert((*peer, *port), error.kind()) != Some(error.kind())
-            }
-            ServerEvent::AcceptFailed(_) => self.accept_failures.is_due(),
-            ServerEvent::DiskFull(_) => self.disk_full.is_due(),
-            ServerEvent::PortInUse(_) => self.ports_in_use.is_due(),
-            ServerEvent::NoHandshake { error, .. } => self.handshake_failures.is_due(error),
-            _ => true,
+    /// Counts an event. Returns `None` if it is a repeat that loses its level.
+    fn count(&mut self, now: Instant, event: &ServerEvent) -> Option<Omitted> {
+        if let ServerEvent::DialFailed { peer, port, error } = event {
+            let key = format!("{peer} {port:?} {}", error.kind());
+            return self.dial_failures.of(now, &key).on_retry(now);
+        }
+        match self.repeats_of(now, event) {
+            Some(repeats) => repeats.on_event(now),
+            None => Some(Omitted::default()),
         }
     }
 
-    fn is_notice_due(&mut self, notice: &Notice) -> bool {
-        match notice {
-            Notice::ConnectionRefused { ip, .. } => self.connections_refused.is_due(ip),
+    /// The counter of an event that is throttled.
+    fn repeats_of(&mut self, now: Instant, event: &ServerEvent) -> Option<&mut Repeats> {
+        Some(match event {
+            ServerEvent::Replica(notice) => self.repeats_of_notice(now, notice)?,
+            ServerEvent::AcceptFailed(_) => &mut self.accept_failures,
+            ServerEvent::DiskFull(_) => &mut self.disk_full,
+            ServerEvent::PortInUse(_) => &mut self.ports_in_use,
+            ServerEvent::NoHandshake { error, .. } => self.handshake_failures.of(now, error),
+            _ => return None,
+        })
+    }
+
+    fn repeats_of_notice(&mut self, now: Instant, notice: &Notice) -> Option<&mut Repeats> {
+        Some(match notice {
+            Notice::ConnectionRefused { ip, .. } => self.connections_refused.of(now, ip),
             Notice::ClientClosed { ip, .. } => {
                 // The reason up to its first digit is the same for all clients with this problem.
                 let text = notice.to_string();
                 let why = text.split_once(": ").map_or("", |(_, why)| why);
                 let kind = why.split(|letter: char| letter.is_ascii_digit()).next();
                 let key = format!("{ip} {}", kind.unwrap_or_default());
-                self.clients_closed.is_due(&key)
+                self.clients_closed.of(now, &key)
             }
             Notice::Refused { why, .. } => match why {
                 RefusalReason::Write(Restriction::HardQuota { .. }) => {
-                    self.quota_refusals.is_due(why)
+                    self.quota_refusals.of(now, why)
                 }
-                _ => self.refusals.is_due(why),
+                _ => self.refusals.of(now, why),
             },
-            Notice::LongAnswer { path, .. } => self.large_replies.is_due(path),
-            Notice::WatchGap { .. } => self.watch_gaps.is_due(),
-            Notice::SlowSync { .. } => self.slow_syncs.is_due(),
-            Notice::QuotaPassed(passed) => self.quotas_exceeded.is_due(&passed.path),
+            Notice::LongAnswer { path, .. } => self.large_replies.of(now, path),
+            Notice::WatchGap { .. } => &mut self.watch_gaps,
+            Notice::TimeoutLengthened { .. } => &mut self.timeouts_lengthened,
+            Notice::SlowSync { .. } => &mut self.slow_syncs,
+            Notice::QuotaPassed(passed) => self.quotas_exceeded.of(now, &passed.path),
             Notice::Memory(MemoryPressure::Disconnected { ip, .. }) => {
-                self.clients_disconnected.is_due(ip)
+                self.clients_disconnected.of(now, ip)
             }
             Notice::ClientAuthFailed { .. } | Notice::SaslUnavailable { .. } => {
-                self.auth_failures.is_due(notice)
+                self.auth_failures.of(now, notice)
             }
-            Notice::PeerRejected { why, .. } => self.peers_rejected.is_due(why),
-            Notice::Migration(Migration::LeftBehind { .. }) => self.unmigrated_writes.is_due(),
-            _ => true,
-        }
+            Notice::PeerRejected { why, .. } => self.peers_rejected.of(now, why),
+            Notice::Migration(Migration::LeftBehind { .. }) => &mut self.unmigrated_writes,
+            _ => return None,
+        })
     }
 }
 
@@ -185,6 +195,8 @@ mod tests {
         let mut lines = lines(flood.chain([closed(Unserved::Ahead { seen, applied })]));
         lines.retain(|(level, _)| *level == Level::Warn);
         assert_eq!(lines.len(), 11);
+        let count = "is 9 (and 255 more since the last such message)";
+        assert!(lines[9].1.ends_with(count), "{lines:?}");
         assert!(lines[10].1.contains("it has seen zxid"), "{lines:?}");
     }
 

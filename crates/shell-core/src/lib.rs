@@ -49,6 +49,8 @@ pub use dial::Addresses;
 #[cfg(feature = "tls")]
 pub use encryption::{ClientEncryption, Encryption, PeerEncryption};
 pub use event::{EventSink, ServerEvent, serves};
+#[doc(hidden)]
+pub use event_log::repeats::Repeats;
 pub use failure::{ServerFailure, SpawnError};
 pub use file_updates::{FileJob, FileOutcome, FileWriter};
 pub use inspector::Inspector;

@@ -113,7 +113,7 @@ pub(crate) fn run<M>(
         directory,
         files,
         disk: &disk,
-        disk_notices: Throttled::new(&notify),
+        disk_notices: Throttled::new(&notify, "attempts to write to a full disk"),
         links: BTreeMap::new(),
         unsent_bytes_max,
         phase: Phase::Running,

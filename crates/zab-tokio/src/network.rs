@@ -90,9 +90,9 @@ impl Network {
             transport,
             report,
             lookups: Arc::new(Semaphore::new(LOOKUPS_MAX)),
-            accept_notices: Throttled::new(notify),
-            inbound_notices: Throttled::new(notify),
-            outbound_notices: Throttled::new(notify),
+            accept_notices: Throttled::new(notify, "failures to accept a connection"),
+            inbound_notices: Throttled::new(notify, "failed incoming connections"),
+            outbound_notices: Throttled::new(notify, "failed outgoing connections"),
         })
     }
 

@@ -35,6 +35,14 @@ pub enum Notice {
     DiskFull(DiskError),
     /// The node has stopped. This is the last notice from the node's thread.
     Stopped(StopReason),
+    /// Follows a notice that is reported at most once a second, if others like it were left out.
+    #[non_exhaustive]
+    Omitted {
+        /// How many, since the previous report.
+        count: u64,
+        /// What failed, in the plural.
+        what: &'static str,
+    },
 }
 
 impl Notice {
@@ -75,6 +83,9 @@ impl fmt::Display for Notice {
             ),
             Notice::Stopped(StopReason::ShutDown) => f.write_str("shut down"),
             Notice::Stopped(reason) => reason.fmt(f),
+            Notice::Omitted { count, what } => {
+                write!(f, "{what} that were not reported since the last such message: {count}")
+            }
         }
     }
 }
@@ -97,25 +108,35 @@ pub(crate) fn log(node: ServerId, notice: &Notice) {
 pub(crate) struct Throttled {
     notify: Notify,
     clock: Clock,
-    next: Mutex<Instant>,
+    what: &'static str,
+    /// When the next notice may pass, and how many were left out since the last.
+    state: Mutex<(Instant, u64)>,
 }
 
 impl Throttled {
-    pub(crate) fn new(notify: &Notify) -> Throttled {
+    pub(crate) fn new(notify: &Notify, what: &'static str) -> Throttled {
         Throttled {
             notify: Arc::clone(notify),
             clock: Clock::start(),
-            next: Mutex::default(),
+            what,
+            state: Mutex::default(),
         }
     }
 
     pub(crate) fn notify(&self, notice: Notice) {
         let now = self.clock.now();
-        let mut next = self.next.lock().expect("nothing panics under this lock");
-        if *next <= now {
-            *next = now + Duration::from_secs(1);
-            drop(next);
-            (self.notify)(notice);
+        let mut state = self.state.lock().expect("nothing panics under this lock");
+        let (next, count) = *state;
+        if now < next {
+            *state = (next, count + 1);
+            return;
+        }
+        *state = (now + Duration::from_secs(1), 0);
+        drop(state);
+        (self.notify)(notice);
+        if count > 0 {
+            let what = self.what;
+            (self.notify)(Notice::Omitted { count, what });
         }
     }
 }

@@ -43,7 +43,10 @@ async fn start(builder: Builder) -> (Node, mpsc::UnboundedReceiver<String>) {
     let (sender, failures) = mpsc::unbounded_channel();
     let builder = builder.on_notice(move |notice| {
         println!("{notice}");
-        if matches!(notice, Notice::ConnectionFailed { .. }) {
+        if matches!(
+            notice,
+            Notice::ConnectionFailed { .. } | Notice::Omitted { .. }
+        ) {
             let _ = sender.send(notice.to_string());
         }
     });
@@ -116,6 +119,7 @@ fn a_plain_text_peer_is_refused() {
         let (node, mut failures) = start(ca.issue(cluster.builder(0), "127.0.0.1", &ca)).await;
         let _plain = cluster.start(1).await;
         wait_for(&mut failures, "the client does not speak TLS").await;
+        wait_for(&mut failures, "incoming connections that were not reported").await;
         assert_eq!(node.status().borrow().leader, None);
     });
 }

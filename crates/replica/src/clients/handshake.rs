@@ -82,7 +82,7 @@ impl Clients {
             self.resume_session(now, conn, &request, timeout_ms, state);
         } else if state.accepts_writes {
             let session = self.ids.next(state.sessions);
-            if timeout_ms < confirmable_ms && !core::mem::replace(&mut self.has_lengthened, true) {
+            if timeout_ms < confirmable_ms {
                 let notice = Notice::TimeoutLengthened {
                     requested_ms: request.timeout_ms,
                     granted_ms: confirmable_ms,

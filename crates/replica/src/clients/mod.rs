@@ -89,8 +89,6 @@ pub(crate) struct Clients {
     /// The active global sessions that have not been reported to the leader yet.
     touches: Touches,
     next_touch_report: Instant,
-    /// Whether [`Notice::TimeoutLengthened`] was logged.
-    has_lengthened: bool,
     ids: IdGenerator,
     /// Set while `vivarium top` is running.
     samples: Option<load::Samples>,
@@ -171,7 +169,6 @@ impl Clients {
             is_starting: settings.holds_first_clients,
             locals: LocalTable::new(config.tick, now),
             touches: Touches::new(),
-            has_lengthened: false,
             next_touch_report: now,
             ids: random.ids,
             samples: None,

@@ -52,6 +52,12 @@ pub enum MemoryPressure {
         /// The part of that which is watches.
         watch_bytes: usize,
     },
+    /// Follows a [`MemoryPressure::WritesRefused`] that stands for several writes.
+    #[non_exhaustive]
+    RefusalCount {
+        /// The refused writes since the previous report.
+        writes: u64,
+    },
 }
 
 #[expect(deprecated, reason = "every variant needs a level and a sentence")]
@@ -61,6 +67,7 @@ impl MemoryPressure {
             MemoryPressure::Normal => Level::Info,
             MemoryPressure::High { .. }
             | MemoryPressure::WritesRefused { .. }
+            | MemoryPressure::RefusalCount { .. }
             | MemoryPressure::WatchesRefused
             | MemoryPressure::ConnectionsClosed
             | MemoryPressure::Disconnected { .. } => Level::Warn,
@@ -89,6 +96,10 @@ impl MemoryPressure {
                 f,
                 "is refusing writes that grow the data, because server {server}'s memory limit is \
                  reached; delete znodes or raise vivarium.memoryLimit"
+            ),
+            MemoryPressure::RefusalCount { writes } => write!(
+                f,
+                "has refused {writes} writes at the memory limit since it last reported that"
             ),
             MemoryPressure::WatchesRefused => f.write_str("refused watches to save memory"),
             MemoryPressure::ConnectionsClosed => f.write_str("closed connections to free memory"),

@@ -99,7 +99,7 @@ impl fmt::Display for Notice {
                 f,
                 "granted a session timeout of {granted_ms} ms instead of {requested_ms} ms, \
                  because a round trip to the leader and its quorum takes too long for a shorter \
-                 one; later cases are not logged"
+                 one"
             ),
             Notice::Audit(_) | Notice::AuditLost { .. } => {
                 f.write_str("produced an audit log entry")

@@ -45,6 +45,8 @@ pub(super) struct Memory {
     /// The last count of refused writes, and when more may be reported.
     refusals: u64,
     next_report: Instant,
+    /// The refused writes since the last report.
+    unreported: u64,
 }
 
 impl Memory {
@@ -59,6 +61,7 @@ impl Memory {
             pool: Pool::new(budget.pool(0, 0)),
             refusals: 0,
             next_report: Instant::ZERO,
+            unreported: 0,
         }
     }
 
@@ -243,11 +246,14 @@ impl Replica {
             }));
         }
         let refusals = self.leader.show().counts.memory_refusals;
-        if refusals > core::mem::replace(&mut self.memory.refusals, refusals)
-            && self.memory.next_report <= self.now
-        {
+        let new = refusals.saturating_sub(core::mem::replace(&mut self.memory.refusals, refusals));
+        self.memory.unreported += new;
+        if new > 0 && self.memory.next_report <= self.now {
             self.memory.next_report = self.now + REPORT_INTERVAL;
             self.notify(Notice::Memory(MemoryPressure::WritesRefused { server }));
+            if let writes @ 2.. = core::mem::take(&mut self.memory.unreported) {
+                self.notify(Notice::Memory(MemoryPressure::RefusalCount { writes }));
+            }
         }
     }
 }

@@ -28,6 +28,27 @@ fn take_warnings(server: &mut Standalone) -> Vec<MemoryPressure> {
 }
 
 #[test]
+fn a_later_warning_counts_the_refused_writes_since_the_last() {
+    let mut server = start(MemoryDisk::default(), 60_004);
+    let mut refuse = |writes| {
+        let mut client = server.connect();
+        for _ in 0..writes {
+            server.assert_code(&mut client, &create("/a", &[0; 31_000], 0), QUOTA_EXCEEDED);
+        }
+        server.advance(Duration::from_secs(60));
+        take_warnings(&mut server)
+    };
+    assert_eq!(refuse(3).len(), 1);
+    assert!(matches!(
+        refuse(1)[..],
+        [
+            MemoryPressure::WritesRefused { .. },
+            MemoryPressure::RefusalCount { writes: 3, .. }
+        ]
+    ));
+}
+
+#[test]
 fn a_full_server_warns_refuses_growth_and_starts_with_a_smaller_limit() {
     let mut server = start(MemoryDisk::default(), 60_004);
     let mut client = server.connect();

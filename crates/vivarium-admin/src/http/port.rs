@@ -5,6 +5,7 @@ use super::connections::Connections;
 use super::https::{Accepted, Duplex, Https};
 use super::service::service;
 use super::{Handler, Response};
+use shell_core::{Clock, Repeats};
 use std::future::ready;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
@@ -57,18 +58,18 @@ impl Port {
     /// Loads the certificates if the port uses TLS, retrying until they are usable.
     async fn https(&self, log: Log) -> Option<Https> {
         let tls = self.tls.as_ref()?;
-        let mut has_warned = false;
+        let (mut failures, clock) = (Repeats::default(), Clock::start());
         loop {
             match Https::new(tls, log) {
                 Ok(https) => return Some(https),
-                Err(error) if !has_warned => {
-                    has_warned = true;
-                    let name = self.name;
-                    log.warn(format_args!(
-                        "{name}: the port is closed until its certificate can be used: {error}"
+                Err(error) => {
+                    if let Some(omitted) = failures.on_retry(clock.now()) {
+                        let name = self.name;
+                        log.warn(format_args!(
+                        "{name}: the port is closed until its certificate can be used: {error}{omitted}"
                     ));
+                    }
                 }
-                Err(_) => {}
             }
             time::sleep(RETRY_PAUSE).await;
         }
@@ -78,7 +79,7 @@ impl Port {
         let Port {
             name, page, port, ..
         } = self;
-        let mut has_warned = false;
+        let (mut failures, clock) = (Repeats::default(), Clock::start());
         loop {
             match self.try_listen().await {
                 Ok(listener) => {
@@ -89,14 +90,14 @@ impl Port {
                     log.info(format_args!("{name}: {scheme}://{address}{page}"));
                     return listener;
                 }
-                Err(error) if !has_warned => {
-                    has_warned = true;
-                    let host = self.host.as_deref().unwrap_or("all addresses");
-                    log.warn(format_args!(
-                        "{name}: cannot listen on port {port} of {host} ({error}); retrying every second"
+                Err(error) => {
+                    if let Some(omitted) = failures.on_retry(clock.now()) {
+                        let host = self.host.as_deref().unwrap_or("all addresses");
+                        log.warn(format_args!(
+                        "{name}: cannot listen on port {port} of {host} ({error}); retrying every second{omitted}"
                     ));
+                    }
                 }
-                Err(_) => {}
             }
             time::sleep(RETRY_PAUSE).await;
         }

@@ -102,6 +102,8 @@ pub enum Notice {
         activity: Activity,
         /// The setting, which no pause may reach.
         peer_timeout: Duration,
+        /// The pauses since the last report that were not reported.
+        omitted: u64,
     },
 }
 
@@ -178,13 +180,18 @@ impl fmt::Display for Notice {
                 duration,
                 activity,
                 peer_timeout,
+                omitted,
             } => {
                 write!(
                     f,
                     "this node paused for at least {} ms ",
                     duration.as_millis()
                 )?;
-                explain_pause(*activity, *peer_timeout, f)
+                explain_pause(*activity, *peer_timeout, f)?;
+                match omitted {
+                    0 => Ok(()),
+                    _ => write!(f, " (and {omitted} more since the last such message)"),
+                }
             }
             Notice::NotWhole(defect) => write!(f, "{defect}; {NOT_WHOLE}"),
             Notice::PeerRejected(why) => write!(f, "rejected a connection: {why}"),

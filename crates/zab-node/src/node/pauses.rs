@@ -39,6 +39,8 @@ pub(super) struct Pauses {
     shortest: Duration,
     /// The last report, and the pause that it gave.
     reported: Option<(Instant, Duration)>,
+    /// The pauses since that report.
+    omitted: u64,
 }
 
 impl Pauses {
@@ -60,13 +62,15 @@ impl Pauses {
         }
     }
 
-    fn should_report(&mut self, now: Instant, duration: Duration) -> bool {
+    /// Counts a pause. If it is to be reported, returns how many before it were not.
+    fn count(&mut self, now: Instant, duration: Duration) -> Option<u64> {
         let is_news = |(at, last)| now.since(at) >= REPORT_INTERVAL || duration > last * 3 / 2;
-        let should_report = self.reported.is_none_or(is_news);
-        if should_report {
-            self.reported = Some((now, duration));
+        if !self.reported.is_none_or(is_news) {
+            self.omitted += 1;
+            return None;
         }
-        should_report
+        self.reported = Some((now, duration));
+        Some(core::mem::take(&mut self.omitted))
     }
 }
 
@@ -103,11 +107,12 @@ impl<M: StateMachine> Node<M> {
             return;
         };
         self.has_slow_digest |= activity == Activity::Comparison;
-        if self.pauses.should_report(now, duration) {
+        if let Some(omitted) = self.pauses.count(now, duration) {
             self.notify(Notice::Paused {
                 duration,
                 activity,
                 peer_timeout: self.settings.peer_timeout,
+                omitted,
             });
         }
     }
@@ -116,5 +121,18 @@ impl<M: StateMachine> Node<M> {
     pub(super) fn is_sole_voter(&self) -> bool {
         let voters = self.zab.members().voters().map(|(id, _)| id);
         voters.eq([self.settings.me])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_report_counts_the_pauses_that_were_left_out() {
+        let (mut pauses, second) = (Pauses::default(), Duration::from_secs(1));
+        let reports =
+            [0, 1, 2, 60, 120].map(|at| pauses.count(Instant::ZERO + second * at, second));
+        assert_eq!(reports, [Some(0), None, None, Some(2), Some(0)]);
     }
 }
