@@ -28,15 +28,17 @@ fn json_goes_to_stderr_and_an_unwritable_file_prevents_startup() {
     let home = TestDir::new();
     let mut server = Process::serve(&home.standalone("audit.enable=true\naudit.format=json\n"));
     shell(&server.address(), &["delete", "/none"]);
+    shell(&server.address(), &["create", "/none/without-data"]);
     server.stop();
     let lines = server.standard_error();
     let entries = lines.lines().filter(|line| line.starts_with('{'));
     let entries: Vec<Value> = entries
         .map(|line| serde_json::from_str(line).unwrap())
         .collect();
-    assert_eq!(entries.len(), 3, "{lines}");
+    assert_eq!(entries.len(), 4, "{lines}");
     assert_eq!(entries[1]["operation"], "delete");
     assert_eq!(entries[1]["result"], "failure");
+    assert_eq!(entries[2]["znode"], "/none/without-data");
 
     let settings = "audit.enable=true\naudit.file=/no/such/folder/audit.log\n";
     let error = expect_exit(2, &["serve", &home.standalone(settings)]);

@@ -30,11 +30,15 @@ fn get_json(port: &str, path: &str, headers: &str) -> (u16, Value) {
 }
 
 pub(crate) fn post(port: &str, path: &str, headers: &str, body: &str) -> u16 {
+    let answer = answer_to_post(port, path, headers, body);
+    answer.split(' ').nth(1).unwrap().parse().unwrap()
+}
+
+fn answer_to_post(port: &str, path: &str, headers: &str, body: &str) -> String {
     let length = body.len();
     let head = format!("POST {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n");
     let request = format!("{head}{headers}Content-Length: {length}\r\n\r\n{body}");
-    let answer = send_raw(port, request.as_bytes());
-    answer.split(' ').nth(1).unwrap().parse().unwrap()
+    send_raw(port, request.as_bytes())
 }
 
 #[test]
@@ -148,6 +152,29 @@ fn only_the_super_user_changes_znodes() {
     assert_eq!(change("delete", "&version=1", SUPER, ""), 200);
     assert_eq!(get_json(&port, "/console/node?path=/a", "").0, 400);
     server.stop();
+}
+
+#[test]
+fn a_refused_change_names_its_acl_entry_and_is_audited_with_its_path() {
+    let home = TestDir::new();
+    let (mut server, port) = start_server_with(&home, "audit.enable=true\n");
+    shell_ok(&server.address(), &["create", "/a"]);
+    for (acl, why) in [
+        (
+            "auth::r,world:anyone:r,sasl:alice:r",
+            "`sasl:alice:r` is not valid: the ACL scheme `sasl` is disabled",
+        ),
+        ("ip:zk1:r", "`ip:zk1:r` is not valid: the ID must be an IP"),
+        (",", "at least one entry"),
+    ] {
+        let answer = answer_to_post(&port, "/console/change?what=acl&path=/a", SUPER, acl);
+        assert!(answer.contains(why), "{answer}");
+    }
+    let stale = "/console/change?what=data&path=/a&version=7";
+    assert_eq!(post(&port, stale, SUPER, ""), 400);
+    server.stop();
+    let log = server.standard_error();
+    assert!(log.contains("setData\tznode=/a\tresult=failure"), "{log}");
 }
 
 #[test]

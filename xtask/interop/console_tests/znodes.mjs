@@ -130,6 +130,7 @@ await check('creates and deletes znodes, edits an ACL, and follows other clients
   await page.getByLabel('Name').fill('ours');
   await click(page, 'Create');
   await sees(page, '#tree [aria-selected=true]', 'ours');
+  await sees(page, '#znode:focus', 'ours');
   await click(page, 'Edit ACL');
   await page.locator('dialog textarea').fill('world:anyone:r\nip:10.0.0.1:cdrwa');
   await click(page, 'Save');
@@ -137,6 +138,7 @@ await check('creates and deletes znodes, edits an ACL, and follows other clients
   await click(page, 'Delete');
   await click(page.getByRole('dialog'), 'Delete');
   await page.waitForURL(at('/live'));
+  await sees(page, '#znode:focus', 'live');
   assert.equal(await client.exists('/live/ours'), null);
   await create('/live/theirs');
   await page.getByRole('treeitem', { name: 'theirs' }).click();

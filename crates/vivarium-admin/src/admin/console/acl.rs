@@ -5,7 +5,9 @@
 //! - `scheme:id` may be a JSON string, as in `"x509:CN=app,O=Example":r`.
 //! - Bits that have no letter follow as a number, as in `world:anyone:r+32`.
 
-use zk_types::{Acl, Perms};
+use super::viewer::Viewer;
+use zk_types::{Acl, ErrorCode, Op, Perms, RawAcl, SessionId, WallTime, Zxid};
+use znode_tree::{Pending, Refusal, Requester, Restriction, Tree};
 
 /// Formats an entry on one line, with no character that a text field would change.
 pub(super) fn show(entry: &Acl) -> String {
@@ -67,6 +69,52 @@ pub(super) fn check_save(stored: &[Acl], new: &[Acl]) -> Result<(), &'static str
         return Err("this ACL repeats an entry, which a save would drop; remove the repeat");
     }
     Ok(())
+}
+
+/// Explains an `InvalidAcl`, which names neither the entry nor the reason. The tree judges each
+/// entry again, without changing anything. `None` if only the leader's settings reject the ACL.
+pub(super) fn why_invalid(tree: &Tree, path: &str, acl: &[Acl]) -> Option<String> {
+    if acl.is_empty() {
+        return Some("an ACL needs at least one entry".to_owned());
+    }
+    let identities = Viewer::SuperUser.identities();
+    let requester = Requester::new(SessionId::NONE, &identities);
+    // The outer `None` means that the entries are valid.
+    let restriction = |entries: &[&Acl]| {
+        let raw = entries.iter().map(|entry| RawAcl {
+            perms: entry.perms,
+            scheme: Some(entry.scheme.as_str().into()),
+            id: Some(entry.id.as_str().into()),
+        });
+        let op = Op::SetAcl {
+            path: Some(path.into()),
+            acl: Some(raw.collect()),
+            version: -1,
+        };
+        let mut pending = Pending::new();
+        let outcome = tree.prepare(&mut pending, &requester, Zxid(u64::MAX), WallTime(0), &op);
+        (outcome == Err(Refusal::Error(ErrorCode::InvalidAcl))).then(|| pending.take_restriction())
+    };
+    // `auth` stands for the identity of the console's session, which is always valid.
+    let entries: Vec<&Acl> = acl.iter().filter(|it| it.scheme != "auth").collect();
+    if let Some(Some(size @ Restriction::AclSize)) = restriction(&entries) {
+        return Some(size.to_string());
+    }
+    entries.iter().find_map(|entry| {
+        let why = restriction(&[entry])?
+            .map_or_else(|| id_form(&entry.scheme).to_owned(), |it| it.to_string());
+        Some(format!("the entry `{}` is not valid: {why}", show(entry)))
+    })
+}
+
+fn id_form(scheme: &str) -> &'static str {
+    match scheme {
+        "world" => "the only ID of `world` is `anyone`",
+        "digest" => "the ID must have the form USER:DIGEST",
+        "ip" => "the ID must be an IP address, or a range such as 10.0.0.0/8",
+        "sasl" => "the ID must have the form NAME[/HOST][@REALM]",
+        _ => "the ID must be a distinguished name, such as CN=app",
+    }
 }
 
 /// The entry at the start of `text`, and the text after it.

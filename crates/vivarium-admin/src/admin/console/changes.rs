@@ -14,6 +14,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 use vivarium_client::{Acl, Auth, Client, ConnectSettings, CreateMode, MultiError, MultiOp};
+use zk_types::ErrorCode;
 
 const TIMEOUT: Duration = Duration::from_secs(3);
 const DATA_BYTES_MAX: usize = 16 << 20;
@@ -29,8 +30,9 @@ pub(super) async fn change(admin: &Admin, request: &Request, body: &mut Body) ->
     let data = read_body(body).await?;
     let client = client(admin, auth).await?;
     match required(request, "what")? {
-        // The page shows null data as empty, so saving that must leave it null.
-        "data" if data.is_empty() && has_null_data(admin, path).await? => {
+        // The page shows null data as empty, so saving that must leave it null. A save for another
+        // version fails as a plain request, whose audit entry has the path.
+        "data" if data.is_empty() && has_null_data(admin, path, version).await? => {
             await_write(set_null_data(&client, path, version)).await
         }
         "data" => await_write(client.set_data(path, &data, version)).await,
@@ -44,7 +46,16 @@ pub(super) async fn change(admin: &Admin, request: &Request, body: &mut Body) ->
             let acl = acl::parse(text).map_err(|why| Failure::new(400, why))?;
             let stored = stored_acl(admin, path).await?;
             acl::check_save(&stored, &acl).map_err(|why| Failure::new(400, why))?;
-            await_write(client.set_acl(path, &acl, version)).await
+            match await_write(client.set_acl(path, &acl, version)).await {
+                Err(failure) if failure.is(ErrorCode::InvalidAcl) => {
+                    let path = path.to_owned();
+                    let explain =
+                        move |replica: &Replica| acl::why_invalid(replica.tree(), &path, &acl);
+                    let why = admin.server.query_privileged(explain).await?;
+                    Err(why.map_or(failure, |why| Failure::refused(ErrorCode::InvalidAcl, why)))
+                }
+                outcome => outcome,
+            }
         }
         _ => Err(Failure::new(
             400,
@@ -65,13 +76,13 @@ async fn read_body(body: &mut Body) -> Outcome<Vec<u8>> {
     Ok(data)
 }
 
-async fn has_null_data(admin: &Admin, path: &str) -> Outcome<bool> {
+async fn has_null_data(admin: &Admin, path: &str, version: Option<i32>) -> Outcome<bool> {
     let path = path.to_owned();
     let is_null = move |replica: &Replica| {
         let found = replica
             .tree()
             .get_data(&path, &Viewer::SuperUser.identities());
-        matches!(found, Ok((None, _)))
+        matches!(found, Ok((None, stat)) if version.is_none_or(|it| it == -1 || it == stat.version))
     };
     Ok(admin.server.query_privileged(is_null).await?)
 }

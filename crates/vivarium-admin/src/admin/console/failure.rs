@@ -34,6 +34,10 @@ impl Failure {
         }
     }
 
+    pub(super) fn is(&self, code: ErrorCode) -> bool {
+        self.code == Some(code)
+    }
+
     /// The failure of a read from the tree, which has only these two causes.
     pub(super) fn unreadable(code: ErrorCode) -> Failure {
         if code == ErrorCode::NoAuth {

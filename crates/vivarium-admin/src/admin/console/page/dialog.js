@@ -1,7 +1,7 @@
 // The modal dialog, and the toast that confirms a change.
 
 import { asRequestError } from './api.js';
-import { byId, h } from './dom.js';
+import { byId, focusRegion, h } from './dom.js';
 import { visible } from './format.js';
 
 const TOAST_MS = 4000;
@@ -46,6 +46,8 @@ export function ask({ title, body, action, submit, isDestructive }) {
   return new Promise((resolve) => {
     dialog.onclose = () => {
       dialog.remove();
+      // The button that opened the dialog may be gone.
+      if (document.activeElement === document.body) focusRegion(document.querySelector('.view:not([hidden])'));
       resolve(dialog.returnValue === 'submitted');
     };
   });

@@ -44,7 +44,17 @@ export function icon(name) {
 export function render(parent, ...children) {
   const focused = document.activeElement;
   patch(parent, nodesOf(children));
-  if (focused instanceof HTMLElement && focused !== document.activeElement) focused.focus({ preventScroll: true });
+  if (!(focused instanceof HTMLElement) || focused === document.activeElement) return;
+  if (focused.isConnected) focused.focus({ preventScroll: true });
+  else focusRegion(parent);
+}
+
+/**
+ * Moves the focus to the region around an element, so that the Tab key goes on from there, and not from the top of the page.
+ * @param {Element | null} element
+ */
+export function focusRegion(element) {
+  /** @type {HTMLElement | null | undefined} */ (element?.closest('#znode, .view'))?.focus({ preventScroll: true });
 }
 
 /**

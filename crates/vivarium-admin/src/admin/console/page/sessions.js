@@ -73,7 +73,7 @@ function draw() {
   render(byId('session'), selected && sessionCard(selected, top?.sessions.find(isSelected), connections?.find(isSelected), paths));
   if (top) {
     const total = top.servers.reduce((sum, { sessions }) => sum + sessions, 0);
-    list(sessionTable, top.sessions, total, `${plural(total, 'session')} on all servers`);
+    list(sessionTable, top.sessions, total, plural(total, 'connected session'));
   } else if (connections) {
     list(connectionTable, connections, connections.length, `${plural(connections.length, 'connection')} to this server`);
   }
@@ -96,6 +96,7 @@ function list(table, rows, total, title) {
     shown > 0 ? table.view(matches, ROWS) : placeholder('sessions', needle ? 'No session matches the filter.' : 'No sessions to show.'),
     shown > 0 && shown < total && h('p', { class: 'footnote' }, `Showing ${count(shown)} of ${count(total)}.`),
     rows.length < total && h('p', { class: 'footnote' }, `The filter covers only the ${count(rows.length)} most active.`),
+    h('p', { class: 'footnote' }, 'A session whose client is disconnected is not listed, but keeps its ephemeral znodes until it expires.'),
   );
 }
 
