@@ -1,5 +1,5 @@
 //! Formats a server's notices (log events) for the report of a failed run. Each text follows the
-//! server's name.
+//! server's name. A notice without a short form here shows its own sentence.
 #![expect(
     clippy::wildcard_enum_match_arm,
     reason = "the enums are non-exhaustive"
@@ -101,7 +101,7 @@ fn client_notice_text(notice: &Notice) -> String {
         Notice::AuditLost { entries } => format!("lost {entries} audit entries"),
         Notice::QuotaPassed(quota) => format!("finds the quota of {} exceeded", quota.path),
         Notice::Memory(pressure) => memory_text(pressure),
-        _ => "logs a notice".into(),
+        _ => notice.to_string(),
     }
 }
 
@@ -139,7 +139,7 @@ fn note_text(note: &Note) -> String {
         Note::LeaderSilent { leader } => format!("suspects its silent leader s{leader}"),
         Note::LeaderAbandoned { leader } => format!("leaves its silent leader s{leader}"),
         Note::StartedOver => "begins a new history, because all voters are empty".into(),
-        _ => "logs a protocol event".into(),
+        _ => Notice::Note(note.clone()).to_string(),
     }
 }
 
@@ -169,7 +169,7 @@ fn memory_text(pressure: &MemoryPressure) -> String {
         MemoryPressure::Disconnected { bytes, .. } => {
             format!("disconnects a client that holds {bytes} bytes")
         }
-        _ => "is short of memory".into(),
+        _ => Notice::Memory(*pressure).to_string(),
     }
 }
 
@@ -187,8 +187,9 @@ fn migration_text(event: &Migration) -> String {
         Migration::Over => "has completed the migration".into(),
         Migration::Joining => "will get its data from the new ensemble".into(),
         Migration::LeftBehind { path, .. } => format!("did not migrate a late write to {path}"),
-        Migration::Forgettable => "no longer needs migrate.from".into(),
-        _ => "logs a migration event".into(),
+        Migration::Forgettable => "ignores migrate.from".into(),
+        Migration::FirstElection { .. } => "has data, and waits for all members".into(),
+        _ => Notice::Migration(event.clone()).to_string(),
     }
 }
 

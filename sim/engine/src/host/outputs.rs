@@ -62,10 +62,7 @@ impl Host {
 
     /// Logs a notice that is not part of the trace hash.
     fn log_notice(&mut self, notice: Notice, cx: &mut Context<'_>) {
-        if matches!(
-            notice,
-            Notice::Audit(_) | Notice::SessionsExpired { .. } | Notice::Refused { .. }
-        ) {
+        if matches!(notice, Notice::Audit(_) | Notice::SessionsExpired { .. }) {
             return;
         }
         let (now, name) = (cx.queue.now(), server_name(self.index));
