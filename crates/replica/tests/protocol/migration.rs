@@ -130,7 +130,9 @@ impl Migrating {
 
     /// The settings that the response to `srvr` names as missing.
     fn lacks(&mut self) -> Vec<Setting> {
-        let server = NewServer::parse(&self.ask_word("srvr")).expect("it serves");
+        let srvr = self.ask_word("srvr");
+        let (_version, rest) = srvr.split_once('\n').expect("it has lines");
+        let server = NewServer::parse(rest).expect("it serves");
         server.lacks.iter().collect()
     }
 
