@@ -37,6 +37,10 @@ impl Setting {
         Setting::MemoryLimit,
     ];
 
+    fn bit(self) -> u8 {
+        1 << (self as u8)
+    }
+
     /// A stable name, for `srvr` and for scripts.
     pub fn name(self) -> &'static str {
         match self {
@@ -90,13 +94,13 @@ impl Settings {
     /// Adds a setting, and returns whether it is new.
     pub fn insert(&mut self, setting: Setting) -> bool {
         let is_new = !self.contains(setting);
-        self.0 |= 1 << setting as u8;
+        self.0 |= setting.bit();
         is_new
     }
 
     /// Whether the set has this setting.
     pub fn contains(self, setting: Setting) -> bool {
-        self.0 & 1 << setting as u8 != 0
+        self.0 & setting.bit() != 0
     }
 
     /// The settings, in a fixed order.
