@@ -63,8 +63,9 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
                 .into()
         }
         Need::Refounding { intact } if intact.is_empty() => {
-            "no server has all of this ensemble's data. If it is lost for good, start a new ensemble and restore a \
-             backup, or put back a copy of one data directory and run `vivarium refound` there"
+            "no voter reports that it has all of this ensemble's data. An observer, or a server on which `refound` has \
+             run, may still have it. If it is lost for good, start a new ensemble and restore a backup, or put back a \
+             copy of one data directory and run `vivarium refound` there"
                 .into()
         }
         Need::Refounding { intact } => format!(
@@ -120,8 +121,8 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
         ),
         Need::Handshake { servers: other, .. } => format!(
             "its connections to {} are accepted, but end before the handshake; check that both sides agree on \
-             `sslQuorum`, the certificates and `quorum.auth.*`, and read both logs. If a proxy is in between, check \
-             that the server behind it runs",
+             `sslQuorum`, the certificates and `quorum.auth.*`, and read both logs. With Kerberos, check that the KDC \
+             answers and that the keytabs are current. If a proxy is in between, check that the server behind it runs",
             servers(other)
         ),
         Need::History { servers: other } => format!(
