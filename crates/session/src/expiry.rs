@@ -17,7 +17,7 @@ use zk_types::{ErrorCode, Instant, SessionId, mutant};
 ///
 /// A session expires after its timeout, counted from the last touch, and at most one tick later.
 ///
-/// Source: `client-protocol.md` §2.4; `zab.md` §15; Apache `ExpiryQueue.java`.
+/// Source: `client-protocol.md` §2.4; `zab/leases.md` §15; Apache `ExpiryQueue.java`.
 #[derive(Clone, Debug)]
 pub struct Expiry {
     tick_micros: u64,

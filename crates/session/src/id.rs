@@ -14,7 +14,7 @@ use zk_types::{ServerId, SessionId, WallTime};
 /// with a probability of n in 2^55. The counter wraps within 56 bits and never changes the server's
 /// byte.
 ///
-/// Source: `client-protocol.md` §2.3 and §14; `zab.md` §15.
+/// Source: `client-protocol.md` §2.3 and §14; `zab/leases.md` §15.
 #[derive(Clone, Debug)]
 pub struct IdGenerator {
     server: u64,

@@ -9,7 +9,7 @@ use zk_types::SessionId;
 /// A server's table may be behind. A session that is missing from it may have just been opened, so
 /// catch up with the leader before telling a client that its session has expired.
 ///
-/// Source: `zab.md` §15.
+/// Source: `zab/leases.md` §15.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sessions {
     timeouts_ms: BTreeMap<SessionId, i32>,

@@ -9,7 +9,7 @@ use zk_types::SessionId;
 /// A report may be lost with its link. A caller that cannot send a report must call
 /// [`Touches::touch`] again for each session.
 ///
-/// Source: `zab.md` §15.
+/// Source: `zab/leases.md` §15.
 #[derive(Clone, Debug, Default)]
 pub struct Touches {
     touched: IdSet,

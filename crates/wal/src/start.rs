@@ -11,7 +11,7 @@ impl Wal {
     /// interrupted by a crash. For files that are not whole, see [`crate::Repair`].
     ///
     /// `new_storage_id` should be random; it is used when the directories are empty. The contents
-    /// of the base snapshot go to `state`. Source: `zab.md` §17.
+    /// of the base snapshot go to `state`. Source: `zab/lost-disks.md` §17.
     ///
     /// # Errors
     /// When the disk fails, or the data is not this server's or not understood.

@@ -1,7 +1,7 @@
 //! Tracks the ensemble's membership from the log. A configuration record takes effect when it is
 //! committed; until then, decisions need a quorum of both the old and the new members.
 //!
-//! Source: `zab.md` §12 and §13.
+//! Source: `zab/members.md` §12 and §13.
 
 use crate::config_record::ConfigRecord;
 use crate::quorum::{Quorum, QuorumRule, reached_by_quorum};

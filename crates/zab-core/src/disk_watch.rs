@@ -1,4 +1,4 @@
-//! Whether this server's disk keeps up with the ensemble. Source: `zab.md` §10.2.
+//! Whether this server's disk keeps up with the ensemble. Source: `zab/timers.md` §10.2.
 
 use crate::interface::Ticket;
 use crate::store::Store;

@@ -1,7 +1,7 @@
 //! Fast leader election: turns received votes into a verdict.
 //!
 //! The result is only a hint. Safety does not depend on it, because discovery decides who leads.
-//! Source: `zab.md` §6.
+//! Source: `zab.md` §6; `zab/details.md` §6.1 and §6.2.
 
 use crate::message::{Notification, PeerState, Vote};
 use crate::quorum::Quorum;

@@ -2,8 +2,8 @@
 //! continue with the same epoch.
 //!
 //! A history has a random id, and each of its epochs a random nonce. Both are stored beside the
-//! log, so records and snapshots stay readable by servers that know neither. Source: `zab.md`
-//! §17.1.
+//! log, so records and snapshots stay readable by servers that know neither. Source:
+//! `zab/histories.md` §17.1.
 
 mod origin;
 mod outline;

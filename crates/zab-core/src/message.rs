@@ -1,5 +1,5 @@
 //! Messages between servers, with ZooKeeper's names. Each description starts with the sender.
-//! Source: `zab.md` §5.
+//! Source: `zab/details.md` §5.1.
 
 use crate::batch::Batch;
 use crate::history::History;

@@ -1,5 +1,5 @@
 //! Chooses `DIFF`, `TRUNC` or `SNAP` to make a learner's history a prefix of its leader's. Source:
-//! `zab.md` §8.1, §8.2.
+//! `zab.md` §8.1 and §8.2; `zab/details.md` §8.4.
 
 use crate::message::Message;
 use zk_types::{Epoch, EpochSegments, Zxid, mutant};

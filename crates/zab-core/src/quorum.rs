@@ -1,5 +1,5 @@
-//! Quorum rules: majority, hierarchical and joint. Source: `zab.md` §12; for groups `operations.md`
-//! §4.2 and Apache `QuorumHierarchical.java`.
+//! Quorum rules: majority, hierarchical and joint. Source: `zab/members.md` §12; for groups
+//! `operations.md` §4.2 and Apache `QuorumHierarchical.java`.
 
 use crate::server_set::ServerSet;
 use alloc::boxed::Box;

@@ -1,4 +1,5 @@
-//! Decides whether enough of the new voters are ready for a reconfiguration. Source: `zab.md` §13.
+//! Decides whether enough of the new voters are ready for a reconfiguration. Source:
+//! `zab/members.md` §13.
 
 use crate::quorum::{Quorum, QuorumRule};
 use crate::server_set::ServerSet;

@@ -10,7 +10,7 @@
 //!
 //! From LEADERINFO on, the handshake of an observer is that of a follower: `follower/discovery.rs`.
 //!
-//! Source: `zab.md` §11.
+//! Source: `zab/members.md` §11.
 
 use crate::context::{Context, Next};
 use crate::follower::dial_backoff;

@@ -35,7 +35,7 @@
 //! other voters are present and have lost data: see [`Electorate`]. For the readmission of an
 //! amnesiac server, see `leader/readmission.rs`.
 //!
-//! Source: `zab.md` §17.
+//! Source: `zab/lost-disks.md` §17.
 
 use crate::interface::DiskMark;
 use crate::quorum::{Quorum, QuorumRule};

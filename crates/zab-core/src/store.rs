@@ -3,7 +3,8 @@
 //! *ticket* matches a write to its completion.
 //!
 //! The store outlives every role. It is ahead of the disk only by writes that are queued in order.
-//! Only a crash can lose those, and a crash discards the store too. Source: `zab.md` §3.
+//! Only a crash can lose those, and a crash discards the store too.
+//! Source: `zab.md` §3; `zab/details.md` §3.2.
 
 mod invariants;
 

@@ -1,5 +1,5 @@
 //! The protocol's timers. Each description starts with the role that uses the timer. Source:
-//! `zab.md` §10.
+//! `zab/timers.md` §10.
 
 use zk_types::Instant;
 

@@ -1,4 +1,4 @@
-//! Carries the lessor's rounds over ZAB's links. Source: `zab.md` §15.1, §15.2.
+//! Carries the lessor's rounds over ZAB's links. Source: `zab/leases.md` §15.1 and §15.2.
 //!
 //! The leader sends the table's changes to the voters, and then pings them. Links are FIFO, so a
 //! pong shows that the changes have arrived. No disk is involved.

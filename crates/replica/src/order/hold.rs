@@ -1,4 +1,4 @@
-//! Connections that wait for the next leader. Source: `zab.md` §14.1.
+//! Connections that wait for the next leader. Source: `zab/reads.md` §14.1.
 //!
 //! A held connection is neither read nor sent anything. While the server catches up, replies and
 //! events gather in its buffer as usual. Once the next leader is confirmed, the writes that are

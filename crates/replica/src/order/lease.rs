@@ -1,5 +1,5 @@
-//! Keeps each connection's output within the session lease (`session::lease`). Source: `zab.md`
-//! §15.1.
+//! Keeps each connection's output within the session lease (`session::lease`). Source:
+//! `zab/leases.md` §15.1.
 //!
 //! A paused server cannot close anything, so safety rests on what a server *sends*. Output that the
 //! lease does not cover is *withheld* until the next confirmation. Closing only gives the client

@@ -1,5 +1,5 @@
 //! Keeps the leader from acting on messages that an observer sent through a former master. Source:
-//! `zab.md` §11.
+//! `zab/members.md` §11.
 //!
 //! An observer appends a route ID to its messages, and changes it with each link. The leader cannot
 //! tell a new route from an old one, so it queues a route's messages until the observer has

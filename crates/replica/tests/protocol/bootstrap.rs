@@ -1,5 +1,5 @@
 //! A new ensemble begins from one server's data, after `refound` or an import.
-//! Source: `zab.md` §17.
+//! Source: `zab/lost-disks.md` §17.
 
 use crate::support::*;
 use replica::io::Input;

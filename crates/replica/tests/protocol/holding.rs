@@ -1,5 +1,5 @@
 //! Client connections are *held* (kept open) during an election, and lost writes are resubmitted.
-//! Source: `zab.md` §14.1.
+//! Source: `zab/reads.md` §14.1.
 
 use crate::reconfig::reconfig;
 use crate::support::*;

@@ -1,4 +1,4 @@
-//! The session lease, and deadlines across elections. Source: `zab.md` §15.1, §15.2.
+//! The session lease, and deadlines across elections. Source: `zab/leases.md` §15.1 and §15.2.
 
 use crate::support::*;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Reconfiguration while clients are served. Source: `client-protocol.md` §4.1; `zab.md` §13.
+//! Reconfiguration while clients are served. Source: `client-protocol.md` §4.1;
+//! `zab/members.md` §13.
 
 use crate::support::*;
 use replica::{Notice, Replica, Settings, StoredState};

@@ -1,6 +1,6 @@
 //! The broadcast phase at a follower: acknowledges durable records, delivers committed ones, and
 //! handles syncs. *Readmission* restores the vote of a server that lost its disk (see
-//! `leader/readmission.rs`). Source: `zab.md` §9, §14.
+//! `leader/readmission.rs`). Source: `zab.md` §9, `zab/reads.md` §14.
 
 use crate::context::Context;
 use crate::follower::{Follower, PendingSync, Readmission, Refusal, Stage};

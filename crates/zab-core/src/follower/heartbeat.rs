@@ -1,5 +1,5 @@
 //! Failure detection at a learner. A voter that misses its leader's heartbeats asks the other
-//! voters, and leaves only if a quorum has no leader either. Source: `zab.md` §10.1.
+//! voters, and leaves only if a quorum has no leader either. Source: `zab/timers.md` §10.1.
 //!
 //! Silence is counted in expired timers, not read off the clock: a server that was paused has
 //! missed one heartbeat, however long the pause was.

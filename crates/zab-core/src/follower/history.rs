@@ -1,5 +1,5 @@
 //! A learner stores its leader's history id and nonces before any of that leader's records. Source:
-//! `zab.md` §17.1.
+//! `zab/histories.md` §17.1.
 
 use crate::context::Context;
 use crate::follower::{Follower, Refusal, Stage};

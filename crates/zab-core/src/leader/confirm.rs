@@ -1,5 +1,5 @@
 //! Leader confirmation: a sync is answered when everything before it is committed and a quorum has
-//! answered a ping that was sent after the sync arrived. Source: `zab.md` §14.
+//! answered a ping that was sent after the sync arrived. Source: `zab/reads.md` §14.
 
 use crate::context::{Context, Next};
 use crate::interface::{LinkId, SyncTag};

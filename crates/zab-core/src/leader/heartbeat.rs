@@ -1,6 +1,6 @@
 //! Heartbeats at the leader. Followers replace a silent leader within the failover timeout, so a
 //! leader that is cut off must notice almost as soon, or its clients would go on reading data that
-//! its successor has changed. Source: `zab.md` §10.1.
+//! its successor has changed. Source: `zab/timers.md` §10.1.
 
 use crate::context::{Context, Next};
 use crate::interface::LinkId;

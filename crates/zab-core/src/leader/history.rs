@@ -1,5 +1,5 @@
 //! The leader's part in agreeing on the history's id. It proposes an id with its epoch marker, and
-//! commits it once a quorum has stored it. Source: `zab.md` §17.1.
+//! commits it once a quorum has stored it. Source: `zab/histories.md` §17.1.
 
 use crate::context::Context;
 use crate::history::{Agreement, HistoryId, Label, Nonce};

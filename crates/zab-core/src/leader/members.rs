@@ -1,4 +1,4 @@
-//! Reconfiguration at the leader. Source: `zab.md` §13.
+//! Reconfiguration at the leader. Source: `zab/members.md` §13.
 
 use crate::config_record::ConfigRecord;
 use crate::context::{Context, Next};

@@ -1,5 +1,5 @@
 //! The leader's periodic work (its *pulse*), twice per tick: drop silent and slow learners, check
-//! the quorum, and ping. Source: `zab.md` §10.
+//! the quorum, and ping. Source: `zab/timers.md` §10.
 
 use crate::context::{Context, Next};
 use crate::interface::{CloseReason, LinkId};

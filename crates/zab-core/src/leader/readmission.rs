@@ -1,5 +1,5 @@
 //! *Readmission* restores the vote of an *amnesiac* server: one that has lost its disk, and with it
-//! its promise (`acceptedEpoch`). Source: `zab.md` §17.
+//! its promise (`acceptedEpoch`). Source: `zab/lost-disks.md` §17.
 //!
 //! Synchronising it is not enough:
 //!

@@ -1,6 +1,6 @@
 //! The synchronisation phase at the leader: sends learners its log up to the *marker*, the new
 //! epoch's first record. The epoch is *established* once a quorum has acknowledged that. Source:
-//! `zab.md` §8, §10.
+//! `zab.md` §8, `zab/timers.md` §10.
 
 use crate::context::{Context, Next};
 use crate::interface::{LinkId, Role};

@@ -40,7 +40,8 @@ impl Zab {
     }
 
     /// Rejoins an ensemble that has lost records which this server has committed. Refusals can be
-    /// delayed or repeated, so this compares the log as it is now. Source: `zab.md` §17.1.
+    /// delayed or repeated, so this compares the log as it is now. Source:
+    /// `zab/histories.md` §17.1.
     pub(super) fn on_refused(&mut self, leader: ServerId, theirs: &Outline) -> Next {
         // A server that still serves may belong to a quorum that has lost nothing.
         let has_leader = matches!(

@@ -1,5 +1,5 @@
 //! Decides how a server starts, from what its files show and what its configuration lists.
-//! Recovery, `Node` and the ZooKeeper server only obey. Source: `zab.md` §17.
+//! Recovery, `Node` and the ZooKeeper server only obey. Source: `zab/lost-disks.md` §17.
 
 #[cfg(test)]
 mod tests;

@@ -83,7 +83,7 @@ impl Preparation<'_> {
     /// The session's ephemeral nodes are those it will own when the transaction is applied:
     /// applied and pending nodes without pending deletions.
     ///
-    /// Source: `zab.md` §15.
+    /// Source: `zab/leases.md` §15.
     pub(super) fn close_session(&mut self) -> Txn {
         let session = self.requester.session;
         let mut found = self.pending.take_ephemerals(session);

@@ -80,7 +80,7 @@ pub const TOPICS: &[Topic] = &[
                 "vivarium.failoverTimeout",
                 Reads::Strictly,
                 "1000",
-                "The silence, in milliseconds or as in `2s`, after which the followers [replace their leader](zab.md#101-silent-leaders), if \
+                "The silence, in milliseconds or as in `2s`, after which the followers [replace their leader](zab/timers.md#101-silent-leaders), if \
                  a quorum of them agrees; at least 100. With `0`, or a time longer than `syncLimit`, only `syncLimit` \
                  applies. Raise it if servers or the network often pause. Set the same value on every server.",
             ),

@@ -1,6 +1,6 @@
-//! Checks a server's limits on memory, snapshot transfers and connection attempts (`docs/zab.md`
-//! §8.2 and §18). The *backlog* is the records that a learner has not acknowledged; the *window* is
-//! the recent log kept in memory.
+//! Checks a server's limits on memory, snapshot transfers and connection attempts (`zab/details.md`
+//! §8.4, `zab/timers.md` §18). The *backlog* is the records that a learner has not acknowledged;
+//! the *window* is the recent log kept in memory.
 
 use super::link::Stage;
 use super::{Link, Links};

@@ -1,6 +1,6 @@
-//! Checks that each decision of a leader has a quorum (`docs/zab.md` §9, §13, §14 and §17). A
-//! learner *counts* if it is synchronised and not *amnesiac*. An amnesiac voter has lost its
-//! accepted epoch, and must be *readmitted*.
+//! Checks that each decision of a leader has a quorum (`zab.md` §9, `zab/members.md` §13,
+//! `zab/reads.md` §14, `zab/lost-disks.md` §17). A learner *counts* if it is synchronised and not
+//! *amnesiac*. An amnesiac voter has lost its accepted epoch, and must be *readmitted*.
 
 use super::{Link, Links};
 use crate::quorum_model::{Known, QuorumModel, Servers, bit, index_of, names};

@@ -1,5 +1,5 @@
 //! Checks that a leader steps down, or a server closes a quorum link, only for a cause in
-//! `docs/zab.md` §4, §10 and §18.
+//! `zab/details.md` §4.1, or `zab/timers.md` §10 and §18.
 
 use super::link::{ClosedBy, Stage};
 use super::{Link, Links};

@@ -1,5 +1,5 @@
-//! Checks that no server waits for a peer, a quorum or its own disk for longer than `docs/zab.md`
-//! §10 allows.
+//! Checks that no server waits for a peer, a quorum or its own disk for longer than
+//! `zab/timers.md` §10 allows.
 
 use super::link::Stage;
 use super::{Link, Links};

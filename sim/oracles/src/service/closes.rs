@@ -1,6 +1,6 @@
-//! Checks that a server closes a client connection only for a reason in `docs/configuration.md` or
-//! `docs/zab.md` §14.1 and §15.1. A connection is *held* if it stays open during an election. Its
-//! *grant* is the reply to its handshake.
+//! Checks that a server closes a client connection only for a reason in `docs/configuration.md`,
+//! `zab/reads.md` §14.1 or `zab/leases.md` §15.1. A connection is *held* if it stays open during an
+//! election. Its *grant* is the reply to its handshake.
 
 use super::connection::{Connection, Handshake, OtherInput};
 use super::deadlines::{LEADER_WAIT, MIGRATING, SLOT_WAIT, unconfirmed_max};

@@ -1,6 +1,6 @@
 //! Linearizable reads. A *read round* is one sync with the leader, shared by all reads that arrived
 //! before it began. Those reads wait in the throttle queue until it completes, and then run as
-//! ordinary requests. Source: `zab.md` §14.
+//! ordinary requests. Source: `zab/reads.md` §14.
 
 use crate::clients::Clients;
 use crate::request::is_update;

@@ -1,5 +1,6 @@
 //! Every stated time, to the microsecond: nothing happens just before it, and the stated thing
-//! happens at it. Source: `zab.md` §6 and §10, and the comments beside the timers.
+//! happens at it. Source: `zab/details.md` §6.1, `zab/timers.md` §10, and the comments beside the
+//! timers.
 
 mod election;
 mod follower;
