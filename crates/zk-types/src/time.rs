@@ -18,9 +18,10 @@ impl Instant {
         Instant(micros)
     }
 
-    /// The instant `millis` milliseconds after the origin.
+    /// The instant `millis` milliseconds after the origin. Like an addition, it saturates at the
+    /// last instant, after 584,000 years.
     pub fn from_millis(millis: u64) -> Self {
-        Instant(millis * 1_000)
+        Instant(millis.saturating_mul(1_000))
     }
 
     /// Microseconds since the origin.
@@ -70,3 +71,17 @@ impl fmt::Debug for Instant {
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
 pub struct WallTime(pub i64);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_huge_time_saturates() {
+        let (last, fits) = (Instant::from_micros(u64::MAX), u64::MAX / 1_000);
+        assert_eq!(Instant::from_millis(fits).as_micros(), fits * 1_000);
+        assert_eq!([fits + 1, u64::MAX].map(Instant::from_millis), [last; 2]);
+        assert_eq!(Instant::from_millis(1) + Duration::MAX, last);
+        assert_eq!(Instant::ZERO.since(last), Duration::ZERO);
+    }
+}
