@@ -69,12 +69,19 @@ impl Storage {
                 if offset == 0 {
                     self.download = Default::default();
                 }
-                // The log verifies the same bytes, and answers `InstallFailed` if they are corrupt.
+                // After an error, the reader never finishes.
                 let _ = self.download.0.push(&bytes, &mut self.download.1);
                 wal.stage(id, offset, &bytes);
             }
             Output::KeepReplacedFiles => wal.keep_replaced_files(),
-            Output::Install { ticket, id, meta } => wal.install(of(ticket), id, &meta),
+            Output::Install { ticket, id, meta } => {
+                // The log checks only checksums. Installing a snapshot that this server could not
+                // load would replace its state with an empty one, so make that install fail.
+                if self.download.0.finished() != Some(id) {
+                    wal.abandon_staged();
+                }
+                wal.install(of(ticket), id, &meta);
+            }
             other => unreachable!("a server with fixed voters does not ask for {other:?}"),
         }
         Ok(())
