@@ -37,12 +37,17 @@ fn the_store_is_linearizable_under_faults() -> turmoil::Result {
     Ok(())
 }
 
-/// About one seed in ten shows this. A change to the crates may change which ones do.
+/// About one seed in ten shows this. A change to the crates may change which ones do, so the search
+/// goes on after the saved one.
 #[test]
 fn refusals_that_are_sent_at_once_are_not_linearizable() -> turmoil::Result {
-    let history = simulate(9, true)?;
-    assert!(!check_operations(&history), "save another seed");
-    Ok(())
+    for seed in 9..109 {
+        if !check_operations(&simulate(seed, true)?) {
+            println!("seed {seed} is not linearizable if refusals are sent at once");
+            return Ok(());
+        }
+    }
+    Err("the checker has accepted every history".into())
 }
 
 /// Returns what the clients saw.
