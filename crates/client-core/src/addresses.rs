@@ -105,7 +105,7 @@ impl Addresses {
             && timeouts.fold(0, usize::saturating_add) >= self.all().count()
     }
 
-    /// See [`crate::Client::attempts_left`]. `current` is the server of the attempt in progress.
+    /// See `Client::attempts_left`. `current` is the server of the attempt in progress.
     pub(crate) fn attempts_left(&self, current: Option<usize>) -> usize {
         let is_open = |it: &&Address| matches!(it.failure, None | Some(Failure::CutShort));
         let current = current.and_then(|server| self.of_server.get(&server)?.last());

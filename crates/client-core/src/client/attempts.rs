@@ -35,6 +35,9 @@ impl Client {
     /// The fewest attempts that must still fail, the current one included, until every address has
     /// failed since the last connection. An attempt that was cut short before a slow link could
     /// answer does not count as a failure. At 0 the client still keeps trying.
+    ///
+    /// Only for `vivarium-client`, whose `open` fails when no attempt is left.
+    #[doc(hidden)]
     pub fn attempts_left(&self) -> usize {
         self.addresses.attempts_left(self.server())
     }

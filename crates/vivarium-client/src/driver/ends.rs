@@ -76,7 +76,7 @@ pub(crate) struct Published {
 /// How far the search for a server has come since the last connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Search {
-    /// See [`client_core::Client::attempts_left`].
+    /// See `client_core::Client::attempts_left`.
     pub(crate) attempts_left: usize,
     /// When an attempt last timed out that was not the last one left.
     pub(crate) cut_short_at: Option<std::time::Instant>,
