@@ -10,8 +10,8 @@ use vivarium_client::tls::{Connector, wants_tls};
 /// The answer of `server` to `word`. The server is `host:port`; the port is 2181 if it is left out.
 ///
 /// # Errors
-/// When it cannot be reached or does not answer within `timeout`. Before that attempt, each of its
-/// addresses gets one with a third of the time.
+/// When it cannot be reached or does not answer within `timeout`. Each of its addresses first gets
+/// an attempt with a third of that time, so the call can take four thirds of it per silent address.
 pub fn ask(server: &str, word: &str, timeout: Duration) -> io::Result<String> {
     ask_by(None, server, word, timeout)
 }
