@@ -9,7 +9,7 @@ use std::time::Duration;
 use zab_core::io::{Input, Output};
 use zab_core::{
     ChaCha8Rng, Ensemble, History, Instant, LinkId, QuorumRule, Record, RecordBody, Recovered,
-    SeedableRng, ServerId, Settings, SnapshotId, SnapshotMeta, Zab,
+    Role, SeedableRng, ServerId, Settings, SnapshotId, SnapshotMeta, Zab,
 };
 
 const IDS: [ServerId; 3] = [ServerId(1), ServerId(2), ServerId(3)];
@@ -47,19 +47,24 @@ struct Cluster {
 
 fn main() {
     let mut cluster = Cluster::default();
+    println!("Three servers replicate a counter. First they elect a leader.");
     IDS.into_iter().for_each(|id| cluster.start(id));
     let first = cluster.add(1);
-    println!("server {first} crashes");
+
+    println!("\nThe leader, server {first}, crashes. The other two are a majority, and carry on.");
     cluster.crash(first);
     cluster.add(10);
     cluster.add(100);
+
+    println!("\nServer {first} restarts. It has missed two writes.");
     cluster.start(first);
     cluster.run_for(Duration::from_secs(5));
-    for (id, process) in &cluster.processes {
-        println!("server {id} has {}", process.counter);
+    println!("  {}", cluster.counters());
+    for process in cluster.processes.values() {
         assert_eq!(process.counter, 111);
     }
     assert!(cluster.disks[&first].recovered.base.is_some());
+    println!("\nAll three agree, and no write was lost.");
 }
 
 impl Cluster {
@@ -103,7 +108,14 @@ impl Cluster {
         self.inputs.push_back((leader, Input::Propose { payload }));
         self.inputs.push_back((leader, Input::BatchEnd));
         self.run_for(Duration::from_secs(1));
+        println!("  add {amount}: {}", self.counters());
         leader
+    }
+
+    fn counters(&self) -> String {
+        let counters = self.processes.iter();
+        let counters = counters.map(|(id, it)| format!("server {id} has {}", it.counter));
+        counters.collect::<Vec<_>>().join(", ")
     }
 
     fn run_for(&mut self, time: Duration) {
@@ -211,11 +223,11 @@ impl Process {
                 records.iter().for_each(|record| self.apply(record));
                 return None;
             }
-            Output::Role(role) => {
-                println!("server {id}: {role:?}");
+            Output::Role(Role::Leading { .. }) => {
+                println!("  server {id} leads");
                 return None;
             }
-            other => return self.handle_snapshot(other, disk),
+            other => return self.handle_snapshot(id, other, disk),
         };
         Some(Input::Persisted { ticket })
     }
@@ -224,7 +236,12 @@ impl Process {
         clippy::wildcard_enum_match_arm,
         reason = "the others may be ignored here"
     )]
-    fn handle_snapshot(&mut self, output: Output, disk: &mut Disk) -> Option<Input> {
+    fn handle_snapshot(
+        &mut self,
+        server: ServerId,
+        output: Output,
+        disk: &mut Disk,
+    ) -> Option<Input> {
         Some(match output {
             Output::TakeSnapshot => {
                 let meta = self.applied.clone();
@@ -253,7 +270,7 @@ impl Process {
                 Input::Staged
             }
             Output::Install { ticket, id, meta } => {
-                println!("a snapshot of {} is installed", id.zxid);
+                println!("  server {server} installs a snapshot from the leader");
                 (self.counter, self.applied) = (number(&self.download), meta.clone());
                 disk.snapshot = std::mem::take(&mut self.download);
                 disk.recovered.records.clear();
