@@ -65,7 +65,7 @@ jobs:
       - run: rustup toolchain install
       - uses: Swatinem/rust-cache@v2
       - run: cargo install --locked cargo-semver-checks@0.51.0
-      - run: cargo semver-checks --baseline-rev c1974b0 --release-type minor
+      - run: cargo semver-checks --baseline-rev d49519f --release-type minor
 
   deny:
     if: github.event_name == 'schedule'
