@@ -1,11 +1,12 @@
 //! The API of earlier releases.
 #![expect(deprecated, reason = "released names stay")]
 
-use crate::links::Links;
+use crate::links::{Links, Waiting};
 use crate::store::{Listed, Loader, SnapshotPolicy, Store};
+use core::time::Duration;
 use wal::{Disk, Recovered, RecoveryError, WalConfig};
 use zab_core::{LearnerSummary, Zab};
-use zk_types::{Membership, ServerId};
+use zk_types::{Instant, Membership, ServerId};
 
 /// Where there may be copies of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +49,20 @@ impl Links {
     #[deprecated(note = "the list now comes as an effect, like any other input of the protocol")]
     #[doc(hidden)]
     pub fn update_first_members(&mut self, _: &mut Zab) {}
+
+    /// Explains why this server does not serve, if a report is due. Call it only while the server
+    /// does not serve.
+    #[deprecated(note = "use `Links::take_due_report` and `Links::waiting`")]
+    #[doc(hidden)]
+    pub fn report_waiting(
+        &mut self,
+        now: Instant,
+        zab: &Zab,
+        sync_age: Option<Duration>,
+    ) -> Option<Waiting> {
+        let is_due = self.take_due_report(now);
+        is_due.then(|| self.waiting(now, zab, false, sync_age))?
+    }
 }
 
 impl Store {

@@ -44,8 +44,11 @@ pub(super) enum Admission {
     /// The link is a callback. It gets this server's handshake, and carries nothing else.
     Answer,
     Refuse(Rejection),
-    /// Nobody waits on the link any more, so it is closed without a reply or a warning.
-    Drop,
+    /// The sender is probably the dead predecessor of the admitted process. Nobody waits on its
+    /// link, so that is closed without a reply or a warning.
+    DropReplaced,
+    /// The sender has connected again. This link is closed silently, but its process is noted.
+    DropAbandoned,
 }
 
 pub(super) fn decide(handshake: &Handshake, view: &View<'_>) -> Admission {
@@ -56,7 +59,7 @@ pub(super) fn decide(handshake: &Handshake, view: &View<'_>) -> Admission {
     }
     // A held link has passed the checks below once, and would only be held again.
     match (view.claim, view.moved_from) {
-        (Claim::Replaced, _) => return Admission::Drop,
+        (Claim::Replaced, _) => return Admission::DropReplaced,
         (Claim::Lost, Some(left)) => return Admission::Refuse(has_moved(server, left)),
         (Claim::Lost, None) => return Admission::Refuse(runs_twice(server)),
         (Claim::Unstated | Claim::Admitted | Claim::New(_), _) => {}
@@ -88,7 +91,11 @@ pub(super) fn decide(handshake: &Handshake, view: &View<'_>) -> Admission {
     // Last: the later link may be that of another process, which only a callback can settle.
     let is_late = view.is_abandoned;
     mutant!("late-handshake-replaces-the-live-link", is_late = false);
-    if is_late { Admission::Drop } else { admission }
+    if is_late {
+        Admission::DropAbandoned
+    } else {
+        admission
+    }
 }
 
 pub(super) fn is_callback(handshake: &Handshake) -> bool {

@@ -114,6 +114,7 @@ impl Links {
 
     pub(super) fn on_handshake(&mut self, now: Instant, id: LinkId, handshake: &Handshake) {
         self.learn_from(handshake);
+        self.set_log_aside_if_superseded(handshake);
         self.admit(now, id, handshake, self.claim(handshake));
     }
 
@@ -123,7 +124,7 @@ impl Links {
             self.confirm_reachability();
         }
         if !is_callback(handshake) {
-            self.compare_standalone_runs(handshake);
+            self.note_standalone_run(handshake);
             self.note_fork(handshake);
         }
     }
@@ -147,9 +148,8 @@ impl Links {
                 self.reply(id, handshake);
                 self.reject(id, why);
             }
-            Admission::Drop if claim == Claim::Replaced => self.close(id),
-            // Only the link is outdated, and not its process.
-            Admission::Drop => {
+            Admission::DropReplaced => self.close(id),
+            Admission::DropAbandoned => {
                 self.note_process(handshake);
                 self.close(id);
             }

@@ -1,5 +1,6 @@
 //! Rejects peers with another history, before any of their votes, promises or member lists is read.
 
+use super::admission::is_callback;
 use super::{Effect, Links, Rejection};
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -128,14 +129,13 @@ impl Links {
     }
 
     /// If all members ran standalone, no leader is left to replace their logs. So all but one give
-    /// theirs up.
-    pub(super) fn compare_standalone_runs(&mut self, handshake: &Handshake) {
+    /// theirs up, each on meeting a voter that has every record which the ensemble committed in it.
+    /// Only the two outlines decide this, even if admission then holds or refuses the sender.
+    pub(super) fn set_log_aside_if_superseded(&mut self, handshake: &Handshake) {
         let sender = handshake.hello.sender;
-        let Some(theirs) = outline_in(handshake).filter(|_| self.mesh.contains_key(&sender)) else {
-            return;
-        };
-        self.note_standalone_run(sender, theirs.has_standalone_run());
-        if let Some(own) = &self.outline
+        if !is_callback(handshake)
+            && self.mesh.contains_key(&sender)
+            && let (Some(own), Some(theirs)) = (&self.outline, outline_in(handshake))
             && own.is_superseded_by(self.me, &theirs, sender)
         {
             self.effects.push_back(Effect::Zab(ZabInput::Superseded));

@@ -1,10 +1,12 @@
 //! Diagnoses why a server does not serve or has no vote, and schedules reports for the operator.
 
+use super::history::outline_in;
 use super::mesh::{REFUSAL_MAX, Refusal};
 use super::{LinkState, Links, Need, Waiting};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
+use quorum_proto::Handshake;
 use zab_core::{
     Notification, PeerState, Phase, Quorum, QuorumRule, Role, ServerSet, Settings, Summary, Zab,
 };
@@ -116,8 +118,12 @@ impl Links {
         }
     }
 
-    pub(super) fn note_standalone_run(&mut self, voter: ServerId, has_run: bool) {
-        if has_run {
+    pub(super) fn note_standalone_run(&mut self, handshake: &Handshake) {
+        let voter = handshake.hello.sender;
+        let Some(theirs) = outline_in(handshake).filter(|_| self.mesh.contains_key(&voter)) else {
+            return;
+        };
+        if theirs.has_standalone_run() {
             self.wait.ran_standalone.insert(voter);
         } else {
             self.wait.ran_standalone.remove(&voter);
@@ -149,20 +155,6 @@ impl Links {
             self.wait.pause = (self.wait.pause * 2).min(self.wait.tick * LONGEST_TICKS);
         }
         is_due
-    }
-
-    /// Explains why this server does not serve, if a report is due. Call it only while the server
-    /// does not serve.
-    #[deprecated(note = "use `Links::take_due_report` and `Links::waiting`")]
-    #[doc(hidden)]
-    pub fn report_waiting(
-        &mut self,
-        now: Instant,
-        zab: &Zab,
-        sync_age: Option<Duration>,
-    ) -> Option<Waiting> {
-        let is_due = self.take_due_report(now);
-        is_due.then(|| self.waiting(now, zab, false, sync_age))?
     }
 
     /// A wait for something that only the caller knows of.

@@ -1,7 +1,7 @@
 //! Checks the decision for every class of input.
 
 use super::*;
-use Admission::{Admit, AdmitForNow, Answer, Hold, Refuse};
+use Admission::{Admit, AdmitForNow, Answer, DropAbandoned, DropReplaced, Hold, Refuse};
 use quorum_proto::{Hello, Process};
 use zab_core::Conflict;
 
@@ -129,7 +129,7 @@ fn a_voter_is_admitted_at_once_or_called_back() {
         let expected = if let Claim::New(_) = view.claim {
             Hold
         } else if view.is_abandoned {
-            Admission::Drop
+            DropAbandoned
         } else {
             Admit
         };
@@ -161,6 +161,7 @@ fn a_non_member_learns_only_if_it_could_join() {
 #[test]
 fn only_an_outdated_link_is_closed_without_a_reason() {
     for_every_input(|_, view, admission| {
-        *admission != Admission::Drop || view.is_abandoned || view.claim == Claim::Replaced
+        (*admission != DropAbandoned || view.is_abandoned && view.claim != Claim::Replaced)
+            && (*admission != DropReplaced || view.claim == Claim::Replaced)
     });
 }
