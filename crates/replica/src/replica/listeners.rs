@@ -95,9 +95,6 @@ impl Replica {
         for sessions in unreported.chunks(REPORT_SESSIONS_MAX) {
             self.send_received_events_up(sessions.to_vec());
         }
-        let clients = &self.clients;
-        self.state
-            .prune_watch_history(|session| clients.has_own_session(session));
     }
 
     /// Passes a report towards the leader, which sends it to all servers.

@@ -40,7 +40,7 @@ impl Replica {
     }
 
     /// A leader logs its config file's members as soon as a learner's file has other quorums.
-    pub(super) fn log_disputed_members(&mut self) {
+    pub(super) fn propose_disputed_members(&mut self) {
         if self.zab.next_zxid().is_some()
             && !self.zab.has_logged_members()
             && self.links.should_log_members()

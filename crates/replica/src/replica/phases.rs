@@ -1,6 +1,6 @@
 //! The order in which a server does its work: at a timeout, at the end of a batch, and after every
-//! input. A phase ends with [`Replica::settle`] if the next one needs the results of its effects.
-//! Other effects wait for the call at the end of [`Replica::step`].
+//! input. Effects wait for the [`Replica::settle`] at the end of [`Replica::step`]. A phase calls
+//! that itself, at any point, if it has stepped ZAB or if what follows needs the results.
 
 use super::{Replica, Work};
 use crate::io::Output;
@@ -22,6 +22,7 @@ impl Replica {
         // Before the expiry, because this report renews the sessions of a leader's own clients.
         self.report_sessions_if_due();
         self.report_received_events();
+        self.prune_watch_history();
         self.enter_read_only_if_due();
         self.expire_sessions();
     }
@@ -32,7 +33,13 @@ impl Replica {
             self.notify(Notice::ShellMistake(mistake));
         }
         self.resume_waiting_input();
-        self.do_housekeeping();
+        self.state.remove_closed_watches();
+        self.report_memory();
+        self.propose_and_announce_members();
+        self.update_status();
+        // A server that cannot hold the data leaves the ensemble here, before it runs out of
+        // memory. After the status, which updates the data limit that this decision needs.
+        self.withdraw_or_return();
         // After the phases that produce replies: the flush withholds those that no lease covers.
         self.renew_leases();
         // After every phase that can propose, and before the flush. Otherwise a proposal would
@@ -95,6 +102,12 @@ impl Replica {
         self.route_effects();
     }
 
+    /// A session that ends without a transaction would otherwise stay in the history forever.
+    fn prune_watch_history(&mut self) {
+        let is_own = |session| self.clients.has_own_session(session);
+        self.state.prune_watch_history(is_own);
+    }
+
     fn enter_read_only_if_due(&mut self) {
         let (zab, has_room) = (&self.zab, self.outgrown().is_none());
         self.clients.enter_read_only_if_due(self.now, || {
@@ -134,18 +147,14 @@ impl Replica {
         self.resume_waiting_requests();
     }
 
-    /// Few batches give these steps anything to send, so each settles only if it has.
-    fn do_housekeeping(&mut self) {
-        self.state.remove_closed_watches();
-        self.report_memory();
-        self.log_disputed_members();
+    /// A leader puts its members into the log if config files dispute them or have newer addresses,
+    /// and offers them to absent members. Otherwise servers would keep using different lists.
+    fn propose_and_announce_members(&mut self) {
+        self.propose_disputed_members();
         self.propose_edited_addresses();
         if matches!(self.role, Role::Leading { .. }) {
             self.links.announce_members(self.now);
         }
-        self.update_status();
-        // After the status, which updates the data limit that this decision needs.
-        self.withdraw_or_return();
     }
 
     /// Passes the batch's proposals to the log and the followers. Settling may propose more.
