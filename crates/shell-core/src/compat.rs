@@ -1,7 +1,7 @@
 //! Superseded API, as adapters onto [`ServerSettings`] and [`ServerEvent`].
 #![expect(deprecated, reason = "this module defines the deprecated API")]
 
-use crate::event::{self, EventSink, ServerEvent};
+use crate::event::{self, ServerEvent};
 use crate::event_log::stderr::print_warnings;
 use crate::failure::SpawnError;
 use crate::inspector::Inspector;
@@ -19,7 +19,6 @@ use std::fmt;
 use std::io;
 use std::mem;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use wal_fs::DataDirectories;
 use wal_fs::DiskError;
 use zab_core::{LinkId, Role};
@@ -282,36 +281,6 @@ fn only_notices(me: ServerId, mut notices: NoticeSink) -> ReportSink {
             print(&report.into());
         }
     })
-}
-
-/// The default sinks, which print warnings until a program drops either of them for its own.
-pub(crate) fn default_sinks(me: ServerId) -> (EventSink, ReportSink) {
-    let (mut print, held_by_reports) = (print_warnings(me), Arc::new(()));
-    let reports = Arc::downgrade(&held_by_reports);
-    let events = move |event: &ServerEvent| {
-        if reports.strong_count() > 0 {
-            print(event);
-        }
-    };
-    (Box::new(events), Box::new(move |_| _ = &held_by_reports))
-}
-
-impl ServerSettings {
-    /// Passes an event to [`ServerSettings::events`] and to the deprecated sink.
-    pub(crate) fn report(&mut self, event: ServerEvent) {
-        (self.events)(&event);
-        (self.reports)(event.into());
-    }
-
-    /// Takes both sinks out of the settings.
-    pub(crate) fn take_reporter(&mut self) -> Reporter {
-        let mut events: EventSink = mem::replace(&mut self.events, Box::new(|_| {}));
-        let mut reports = mem::replace(&mut self.reports, Box::new(|_| {}));
-        Reporter::new(move |event| {
-            events(&event);
-            reports(event.into());
-        })
-    }
 }
 
 impl From<ServerOptions> for ServerSettings {

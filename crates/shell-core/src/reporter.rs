@@ -1,6 +1,7 @@
 //! Passes a server's events to its owner, and makes sure that the last role is `Looking`.
 
 use crate::event::ServerEvent;
+use crate::settings::ServerSettings;
 use replica::Notice;
 use std::mem;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -43,5 +44,24 @@ impl Reporter {
 impl Drop for Reporter {
     fn drop(&mut self) {
         self.end();
+    }
+}
+
+#[expect(deprecated, reason = "released programs set `reports`")]
+impl ServerSettings {
+    /// Passes an event of the start to both sinks.
+    pub(crate) fn report(&mut self, event: ServerEvent) {
+        (self.events)(&event);
+        (self.reports)(event.into());
+    }
+
+    /// Moves both sinks to the running server.
+    pub(crate) fn take_reporter(&mut self) -> Reporter {
+        let mut events = mem::replace(&mut self.events, Box::new(|_| {}));
+        let mut reports = mem::replace(&mut self.reports, Box::new(|_| {}));
+        Reporter::new(move |event| {
+            events(&event);
+            reports(event.into());
+        })
     }
 }

@@ -1,6 +1,7 @@
 //! The settings of a server and its shell.
 
 use crate::event::{EventSink, ServerEvent};
+use crate::event_log::stderr::default_sinks;
 use crate::file_updates::{FileWriter, without_files};
 use crate::io::PeerKerberosHandler;
 use crate::ports::BoundPort;
@@ -86,7 +87,7 @@ impl ServerSettings {
     /// A server with client port 2181 on all addresses, which prints its warnings.
     pub fn new(replica: impl Into<Settings>, directories: DataDirectories) -> ServerSettings {
         let replica = replica.into();
-        let (events, reports) = crate::compat::default_sinks(replica.config.me);
+        let (events, reports) = default_sinks(replica.config.me);
         ServerSettings {
             replica,
             keeps_seed: false,

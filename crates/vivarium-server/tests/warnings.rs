@@ -88,6 +88,21 @@ fn a_program_that_takes_the_events_prints_nothing() {
     }
 }
 
+#[test]
+#[expect(deprecated, reason = "released programs set `reports`")]
+fn a_program_that_wraps_the_default_reports_still_prints() {
+    let wrap = |settings: &mut ServerSettings| {
+        let mut default = mem::replace(&mut settings.reports, Box::new(drop));
+        settings.reports = Box::new(move |report| {
+            assert!(!report.to_string().is_empty());
+            default(report);
+        });
+    };
+    if let Some(lines) = printed_by(|| send_http(1, wrap)) {
+        assert_eq!(lines.len(), 1, "{lines:#?}");
+    }
+}
+
 /// The line of an observer that never runs, with ports that this process holds.
 static OBSERVER: LazyLock<(String, [TcpListener; 3])> = LazyLock::new(|| {
     let held = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
