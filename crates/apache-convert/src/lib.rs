@@ -20,13 +20,11 @@ mod start_check;
 pub use arguments::{ExportArguments, ImportArguments, InspectArguments, InspectOptions};
 pub use backup::{NO_BACKUP, may_be_backup, read_backup, spool_backup};
 #[expect(deprecated, reason = "released names stay")]
-pub use compat::inspect;
+pub use compat::{inspect, read_past};
 pub use export::export;
 pub use failure::{MoveError, Unusable};
 pub use import::import;
 pub use inspect::{InspectError, run_inspect};
-#[expect(deprecated, reason = "released names stay")]
-pub use past::read_past;
 pub use past::replay_log;
 pub use start_check::{StartRefusal, check_start};
 

@@ -1,7 +1,7 @@
 //! Reads a stopped server's history, from which the tree at an earlier zxid or time can be rebuilt.
 
 use crate::MoveError;
-use replica::{Moment, Past, ReadStateError, Replayed};
+use replica::{Moment, ReadStateError, Replayed};
 use std::path::Path;
 use vivarium_log::Log;
 use wal::Finding;
@@ -24,18 +24,7 @@ pub fn replay_log(
     read(data_dir, log_dir, log, replay, |it| &it.damage)
 }
 
-/// Like [`replay_log`], but returns the whole log.
-///
-/// # Errors
-/// As [`replay_log`].
-#[deprecated(note = "use `replay_log`, which does not hold the log in memory")]
-#[doc(hidden)]
-#[expect(deprecated, reason = "released names stay")]
-pub fn read_past(data_dir: &Path, log_dir: Option<&Path>, log: Log) -> Result<Past, String> {
-    read(data_dir, log_dir, log, Past::read, Past::damage)
-}
-
-fn read<T>(
+pub(crate) fn read<T>(
     data_dir: &Path,
     log_dir: Option<&Path>,
     log: Log,
