@@ -4,11 +4,12 @@
 mod file;
 mod line;
 
-use crate::facts;
 use file::RotatingFile;
 use line::Formatter;
 use replica::{AuditEntry, Notice};
+use shell_core::Repeats;
 use shell_std::{Clock, ServerEvent};
+use std::fmt;
 use std::io::{self, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -95,14 +96,13 @@ impl AuditLog {
         let writer = Writer {
             entries,
             queued_bytes: Arc::clone(&queued_bytes),
-            formatter: Formatter::new(settings.format, facts::user()),
+            formatter: Formatter::new(settings.format, shell_core::version::user()),
             target,
             lost: Arc::clone(&lost),
-            log,
             _done: done,
         };
         let thread = thread::Builder::new().name("audit".to_owned());
-        thread.spawn(move || writer.run())?;
+        thread.spawn(move || writer.run(|text| log.warn(text)))?;
         Ok(AuditLog {
             queued_bytes,
             entries: Some(sender),
@@ -146,12 +146,12 @@ struct Writer {
     formatter: Formatter,
     target: Box<dyn Write + Send>,
     lost: Arc<AtomicU64>,
-    log: Log,
     _done: Sender<()>,
 }
 
 impl Writer {
-    fn run(mut self) {
+    fn run(mut self, mut warn: impl FnMut(fmt::Arguments<'_>)) {
+        let (mut failures, clock) = (Repeats::default(), Clock::start());
         let mut text = String::new();
         while let Ok(first) = self.entries.recv() {
             text.clear();
@@ -172,13 +172,17 @@ impl Writer {
             let written = self.target.write_all(text.as_bytes());
             if let Err(error) = written.and_then(|()| self.target.flush()) {
                 self.lost.fetch_add(missing + lines, Ordering::Relaxed);
-                self.log.warn(format_args!(
-                    "cannot write the audit log; {} entries were lost: {error}",
-                    missing + lines
-                ));
+                // The count is a running total, so it covers the failures that get no line.
+                if failures.on_event(clock.now()).is_some() {
+                    warn(format_args!(
+                        "cannot write the audit log; {} entries were lost: {error}",
+                        missing + lines
+                    ));
+                }
             } else if missing > 0 {
-                self.log.warn(format_args!(
-                    "dropped {missing} audit log entries because they arrived faster than they could be written"
+                warn(format_args!(
+                    "dropped {missing} audit log entries because they arrived faster than they could be written, \
+                     or because a write failed"
                 ));
             }
         }
@@ -197,6 +201,31 @@ const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 mod tests {
     use super::*;
     use replica::AuditResult;
+
+    #[test]
+    fn failed_writes_do_not_flood_the_server_log() {
+        let (sender, entries) = mpsc::channel();
+        // Each entry fills a batch.
+        let (ip, path) = ([127, 0, 0, 1].into(), Some("a".repeat(BATCH_BYTES)));
+        let entry = AuditEntry::of_admin(String::new(), ip, "delete", path, AuditResult::Failure);
+        for _ in 0..10 {
+            let (at, event) = (WallTime(0), Event::Change(entry.clone()));
+            sender.send(Entry { at, event }).unwrap();
+        }
+        drop(sender);
+        let writer = Writer {
+            entries,
+            queued_bytes: Arc::default(),
+            formatter: Formatter::new(zoo_cfg::AuditFormat::Text, String::new()),
+            target: Box::new(io::Cursor::new([0_u8; 0])),
+            lost: Arc::default(),
+            _done: mpsc::channel().0,
+        };
+        let mut warnings = Vec::new();
+        writer.run(|text| warnings.push(text.to_string()));
+        assert_eq!(warnings.len(), 4, "{warnings:?}");
+        assert!(warnings[3].contains("; 8 entries were lost"));
+    }
 
     #[test]
     fn the_queue_of_a_stalled_writer_is_limited_in_bytes() {

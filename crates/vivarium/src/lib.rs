@@ -7,7 +7,6 @@ mod cleanup;
 pub mod cli;
 mod compat;
 pub mod dev;
-pub mod facts;
 pub mod import;
 pub mod kerberos;
 mod member_files;

@@ -47,6 +47,11 @@ pub mod dynamic_config {
     pub use zoo_cfg::DynamicConfig;
 }
 
+/// What the four-letter word `envi` prints.
+pub mod facts {
+    pub use shell_core::version::environment;
+}
+
 /// The client of four-letter words.
 pub mod four_letter {
     pub use vivarium_shell::four_letter::{ask, ask_by, servers};

@@ -23,6 +23,7 @@ use vivarium::config::{
     TicketSource, Topic, Warning, find_key, parse_properties,
 };
 use vivarium::dynamic_config::DynamicConfig;
+use vivarium::facts::environment;
 use vivarium::four_letter::{ask, ask_by, servers};
 use vivarium::hosted::Hosted;
 use vivarium::log::{Format, Level, Log};
