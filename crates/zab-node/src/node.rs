@@ -1,6 +1,7 @@
 //! One node of a replicated state machine: carries effects between the protocol, the store, the
 //! links and the state.
 
+mod addresses;
 mod applying;
 mod backlog;
 mod dialling;
@@ -249,7 +250,7 @@ impl<M: StateMachine> Node<M> {
         if self.is_stopped {
             return;
         }
-        self.propose_housekeeping();
+        self.propose_members_or_format();
         self.state.cluster_format = Some(self.format());
         if let Role::Leading { .. } = self.role {
             self.step_zab(ZabInput::BatchEnd);

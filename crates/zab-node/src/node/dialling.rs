@@ -1,13 +1,11 @@
-//! Chooses the address for each dial, checks the logged addresses, and keeps them up to date.
+//! Chooses the address for each dial.
 
-use super::{Node, Notice, Output, StateMachine};
+use super::{Node, Output, StateMachine};
 use crate::links::PeerPort;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
-use alloc::vec::Vec;
 use zab_core::LinkId;
-use zab_core::io::Input as ZabInput;
-use zk_types::{MemberAddress, Membership, ServerId};
+use zk_types::{MemberAddress, ServerId};
 
 /// Which of a peer's addresses to dial. A node stays with an address until it fails.
 #[derive(Default)]
@@ -16,10 +14,20 @@ pub(super) struct Dials(BTreeMap<(ServerId, PeerPort), Attempts>);
 #[derive(Default)]
 struct Attempts {
     failures: usize,
+    /// The last dial, until it connects.
     unconnected: Option<LinkId>,
 }
 
 impl Dials {
+    /// Notes a new dial, and returns the number of failures before it.
+    fn begin(&mut self, link: LinkId, to: ServerId, port: PeerPort) -> usize {
+        let attempts = self.0.entry((to, port)).or_default();
+        let has_last_dial_failed = attempts.unconnected.is_some();
+        attempts.failures += usize::from(has_last_dial_failed);
+        attempts.unconnected = Some(link);
+        attempts.failures
+    }
+
     pub(super) fn on_connected(&mut self, link: LinkId) {
         for attempts in self.0.values_mut() {
             attempts.unconnected.take_if(|dialled| *dialled == link);
@@ -32,16 +40,6 @@ impl Dials {
 }
 
 impl<M: StateMachine> Node<M> {
-    /// The member lists, newest first.
-    fn lists(&self) -> Vec<&Membership> {
-        let lists = [
-            self.hinted_voters.as_ref(),
-            self.zab.pending_members(),
-            Some(self.zab.members()),
-        ];
-        lists.into_iter().flatten().collect()
-    }
-
     pub(super) fn dial(&mut self, link: LinkId, to: ServerId, port: PeerPort) {
         let addresses = self.routes.addresses(to, &self.lists(), &self.links);
         if addresses.is_empty() {
@@ -49,9 +47,8 @@ impl<M: StateMachine> Node<M> {
         }
         let mut address = &addresses[0];
         if !self.links.is_address_check(link) {
-            let attempts = self.dials.0.entry((to, port)).or_default();
-            attempts.failures += usize::from(attempts.unconnected.replace(link).is_some());
-            address = &addresses[attempts.failures % addresses.len()];
+            let failures = self.dials.begin(link, to, port);
+            address = &addresses[failures % addresses.len()];
         }
         let configured = self.routes.configured().get(to);
         if configured.is_some_and(|member| member.addresses.contains(address)) {
@@ -60,51 +57,9 @@ impl<M: StateMachine> Node<M> {
         let address = host_and_port(address, port);
         self.outputs.push_back(Output::Dial { link, to, address });
     }
-
-    /// Call this when [`crate::Settings::members`] has changed.
-    pub(super) fn check_addresses(&mut self) {
-        // Release 0.1.2 knows no callbacks, and would replace this node's link with the check's.
-        if self.format() > 1 {
-            let voters = self.settings.members.keys().copied();
-            let others = voters.filter(|voter| *voter != self.settings.me);
-            self.links.check_addresses(self.now, others);
-        }
-    }
-
-    pub(super) fn report_unreachable_voters(&mut self) {
-        for (server, port) in self.links.take_failed_address_checks(self.now) {
-            if let Some(address) = self
-                .routes
-                .addresses(server, &self.lists(), &self.links)
-                .first()
-            {
-                let address = host_and_port(address, port);
-                self.notify(Notice::VoterUnreachable { server, address });
-            }
-        }
-    }
-
-    /// Call this when the members, the hint or the role change.
-    pub(super) fn update_routes(&mut self) {
-        if self.leader().is_some() {
-            self.routes
-                .on_serving(self.zab.members(), self.zab.last_zxid().epoch());
-        }
-        let book = self.routes.address_book(&self.lists(), &self.links);
-        self.links.set_addresses(book);
-    }
-
-    pub(super) fn propose_edited_addresses(&mut self) {
-        if self.links.take_address_change()
-            && let Some(members) = self.routes.correction(self.zab.members(), &self.links)
-        {
-            let payload = Vec::new().into();
-            self.step_zab(ZabInput::ProposeMembers { members, payload });
-        }
-    }
 }
 
-fn host_and_port(address: &MemberAddress, port: PeerPort) -> (String, u16) {
+pub(super) fn host_and_port(address: &MemberAddress, port: PeerPort) -> (String, u16) {
     let port = match port {
         PeerPort::Election => address.election_port,
         PeerPort::Quorum => address.quorum_port,

@@ -82,7 +82,7 @@ impl<M: StateMachine> Node<M> {
     }
 
     /// Appends the records that no request asks for.
-    pub(super) fn propose_housekeeping(&mut self) {
+    pub(super) fn propose_members_or_format(&mut self) {
         if self.zab.next_zxid().is_none() || self.zab.pending_members().is_some() {
             return;
         }
@@ -95,8 +95,12 @@ impl<M: StateMachine> Node<M> {
             self.term.proposed_format = format;
             let payload = PayloadWriter::new(format, 0).finish();
             self.step_zab(ZabInput::Propose { payload });
-        } else {
-            self.propose_edited_addresses();
+        } else if self.links.take_address_change()
+            && let Some(members) = self.routes.correction(self.zab.members(), &self.links)
+        {
+            // The operator has edited an address.
+            let payload = Vec::new().into();
+            self.step_zab(ZabInput::ProposeMembers { members, payload });
         }
     }
 
@@ -301,7 +305,7 @@ impl<M: StateMachine> Node<M> {
     }
 }
 
-fn format_of(release: Release) -> u8 {
+pub(super) fn format_of(release: Release) -> u8 {
     match release {
         Release::WithoutProcess => 1,
         Release::WithoutQuorumSum => 3,
