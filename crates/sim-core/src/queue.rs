@@ -1,9 +1,12 @@
-//! The event queue. Events are ordered by time, then by a random tie-breaker, then by insertion.
+//! The event queue. Events are ordered by time, then by a tie-breaker, then by insertion.
 
 use crate::clock::Micros;
 use crate::noise::{Domain, Noise};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
+
+/// The names below this are reserved for events that must come first.
+const RESERVED_NAMES: u64 = 16;
 
 /// Scheduled events, and the current time.
 #[derive(Clone, Debug)]
@@ -14,9 +17,13 @@ pub struct Queue<E> {
     now: Micros,
 }
 
-/// An event with a stable name, which breaks ties between simultaneous events.
+/// An event whose name breaks ties with simultaneous events. Unlike the order of insertion, a name
+/// stays the same when shrinking removes other events from a run.
 pub trait Named {
-    /// Names below 16 come first, in ascending order. The order of all others is random.
+    /// Identifies the event's source, such as a machine or a connection. The seed and the time
+    /// shuffle the sources, and the events of one source keep their order.
+    ///
+    /// The names 0 to 15 are reserved: they are not shuffled, and come first, in ascending order.
     fn name(&self) -> u64;
 }
 
@@ -41,15 +48,16 @@ impl<E: Named> Queue<E> {
         let id = self.next_id;
         self.next_id += 1;
         let time = time.max(self.now);
-        let name = event.name();
-        let tie = if name < 16 {
-            name
-        } else {
-            let bits = self.noise.bits(Domain::Tie, name, time);
-            16 + bits.map_or(0, |bits| bits >> 32)
-        };
-        let key = Reverse((time, tie, id));
+        let key = Reverse((time, self.tie_breaker(event.name(), time), id));
         self.heap.push(Entry { key, event });
+    }
+
+    fn tie_breaker(&self, name: u64, time: Micros) -> u64 {
+        if name < RESERVED_NAMES {
+            return name;
+        }
+        let shuffled = self.noise.bits(Domain::Tie, name, time);
+        RESERVED_NAMES + shuffled.map_or(0, |bits| bits >> 32)
     }
 
     /// Schedules `event` after `delay`.
@@ -82,6 +90,7 @@ impl<E: Named> Queue<E> {
 
 #[derive(Clone, Debug)]
 struct Entry<E> {
+    /// The time, the tie-breaker and the insertion number; reversed, so that the least is on top.
     key: Reverse<(Micros, u64, u64)>,
     event: E,
 }

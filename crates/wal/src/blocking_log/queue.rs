@@ -1,4 +1,8 @@
 //! Gives entries their positions while another thread writes to the log.
+//!
+//! The threads of `wal_fs::SharedLog` push to one queue. The thread that syncs takes the entries,
+//! appends them, and puts back those that did not fit. Only that crate needs these items, so they
+//! are hidden. They are here because the numbering of records is private to this crate.
 
 use super::position::{needs_marker, next_record};
 use super::{BlockingLog, LogError, Position};
@@ -7,8 +11,7 @@ use crate::format::frame::frame_bytes;
 use alloc::collections::VecDeque;
 use zk_types::{Bytes, Chain, Record, RecordBody, Zxid};
 
-/// Entries that follow the end of a log, for `wal_fs::SharedLog`. The log must get them in order,
-/// and no other entries.
+/// Entries that follow the end of a log. The log must get them in order, and no other entries.
 #[doc(hidden)]
 #[derive(Debug)]
 #[non_exhaustive]
@@ -87,10 +90,9 @@ impl<D: Disk> BlockingLog<D> {
     pub fn append_queue(&mut self, queue: &mut EntryQueue) -> Result<(), LogError<D::Error>> {
         self.check_usable()?;
         while let Some(record) = queue.records.front() {
-            let (bytes, is_new) = (
-                frame_bytes(record.body_length()),
-                record.zxid > self.end.zxid,
-            );
+            let bytes = frame_bytes(record.body_length());
+            // A snapshot of queued entries has moved the end of the log past them.
+            let is_new = record.zxid > self.end.zxid;
             if is_new {
                 self.keep_room_for_snapshot(bytes)?;
             }
@@ -103,9 +105,11 @@ impl<D: Disk> BlockingLog<D> {
         Ok(())
     }
 
-    /// As [`BlockingLog::snapshot_through`], or without a position as [`BlockingLog::snapshot`],
-    /// for a log that continues in `queue`. Then it syncs the queued entries that the snapshot does
-    /// not cover. Those that do not fit stay queued.
+    /// Replaces the entries up to `through` with `state`, whether they are in the log or still in
+    /// `queue`. `None` means all entries.
+    ///
+    /// Then appends and syncs the rest of the queue. Entries that do not fit stay queued, which is
+    /// not an error.
     ///
     /// # Errors
     /// Those of [`BlockingLog::snapshot_through`].
