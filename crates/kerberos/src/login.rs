@@ -56,7 +56,8 @@ impl Login {
     /// the key distribution centre.
     ///
     /// # Errors
-    /// When no ticket can be obtained.
+    /// When no ticket can be obtained. With a keytab, that error is repeated for a second, without
+    /// another request to the key distribution centre.
     pub fn exchange(&self, service: &str) -> Result<ServiceExchange, KerberosError> {
         let (credentials, tickets) = match &self.0 {
             Source::Keytab(tickets) => (tickets.present(service)?, Some(Arc::clone(tickets))),

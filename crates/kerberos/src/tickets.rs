@@ -19,6 +19,9 @@ use std::time::{Duration, Instant};
 const ACCEPT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The pause between requests to the KDC while a service accepts no ticket.
 const RENEWAL_PAUSE: Duration = Duration::from_secs(10);
+/// The pause between requests to the KDC while there is no valid ticket. Servers redial every few
+/// milliseconds, and a longer pause would delay their election when the KDC returns.
+const FAILURE_PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(crate) struct Tickets {
@@ -32,7 +35,19 @@ pub(crate) struct Tickets {
 #[derive(Debug, Default)]
 struct Kept {
     credentials: Option<Arc<Credentials>>,
+    /// When and why the latest attempt left this service without a valid ticket.
+    failure: Option<(Instant, KerberosError)>,
     renewal: Renewal,
+}
+
+impl Kept {
+    /// The credentials to try first, or a failure that is too recent for another attempt.
+    fn candidate(&self, now: Instant) -> Result<Option<Arc<Credentials>>, KerberosError> {
+        match &self.failure {
+            Some((at, error)) if now < *at + FAILURE_PAUSE => Err(error.clone()),
+            _ => Ok(self.credentials.clone()),
+        }
+    }
 }
 
 impl Tickets {
@@ -51,10 +66,11 @@ impl Tickets {
         self: &Arc<Tickets>,
         service: &str,
     ) -> Result<Arc<Credentials>, KerberosError> {
-        let kept = (self.lock().get(service)).and_then(|kept| kept.credentials.clone());
-        let credentials = match kept {
+        let credentials = match self.update(service, |kept| kept.candidate(now()))? {
             Some(kept) if ensure_ticket(&kept, service).is_ok() => kept,
-            _ => self.fetch(service)?,
+            _ => self.fetch(service).inspect_err(|error| {
+                self.update(service, |kept| kept.failure = Some((now(), error.clone())));
+            })?,
         };
         if self.update(service, |kept| kept.renewal.on_presented(now())) {
             let (tickets, service) = (Arc::clone(self), service.to_owned());
@@ -136,6 +152,17 @@ mod tests {
             .filter(|&millis| renewal.on_presented(start + Duration::from_millis(millis)))
             .collect();
         assert_eq!(renewals, [1_000, 11_000, 21_000]);
+    }
+
+    #[test]
+    fn without_a_ticket_the_kdc_is_asked_once_a_second() {
+        let (start, error) = (now(), KerberosError("unknown principal".into()));
+        let kept = Kept {
+            failure: Some((start, error.clone())),
+            ..Kept::default()
+        };
+        let after = |millis| kept.candidate(start + Duration::from_millis(millis)).err();
+        assert_eq!([after(999), after(1_000)], [Some(error), None]);
     }
 
     #[test]
