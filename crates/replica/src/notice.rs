@@ -119,13 +119,15 @@ pub enum Notice {
         why: HoldFailure,
     },
     /// A new session got a longer timeout than its client asked for, because the leader is too far
-    /// away to keep a shorter one confirmed. Reported each time, so a log must throttle it.
+    /// away to keep a shorter one confirmed. Reported at most once a minute.
     #[non_exhaustive]
     TimeoutLengthened {
         /// What the client asked for.
         requested_ms: i32,
         /// What it got.
         granted_ms: i32,
+        /// The other such sessions since the previous report.
+        omitted: u64,
     },
     /// A change for the audit log; only with [`crate::Settings::audits`].
     Audit(AuditEntry),

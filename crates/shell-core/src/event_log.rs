@@ -43,7 +43,6 @@ struct EventLog {
     ports_in_use: Repeats,
     unmigrated_writes: Repeats,
     watch_gaps: Repeats,
-    timeouts_lengthened: Repeats,
     peers_rejected: RepeatsByKey,
     quotas_exceeded: RepeatsByKey,
     /// Apart from `refusals`, because clients can create quotas until the keys run out.
@@ -135,7 +134,6 @@ impl EventLog {
             },
             Notice::LongAnswer { path, .. } => self.large_replies.of(now, path),
             Notice::WatchGap { .. } => &mut self.watch_gaps,
-            Notice::TimeoutLengthened { .. } => &mut self.timeouts_lengthened,
             Notice::SlowSync { .. } => &mut self.slow_syncs,
             Notice::QuotaPassed(passed) => self.quotas_exceeded.of(now, &passed.path),
             Notice::Memory(MemoryPressure::Disconnected { ip, .. }) => {

@@ -82,10 +82,13 @@ impl Clients {
             self.resume_session(now, conn, &request, timeout_ms, state);
         } else if state.accepts_writes {
             let session = self.ids.next(state.sessions);
-            if timeout_ms < confirmable_ms {
+            if timeout_ms < confirmable_ms
+                && let Some(omitted) = self.lengthened.count(now)
+            {
                 let notice = Notice::TimeoutLengthened {
                     requested_ms: request.timeout_ms,
                     granted_ms: confirmable_ms,
+                    omitted,
                 };
                 self.effects.push_back(Effect::Notice(notice));
             }

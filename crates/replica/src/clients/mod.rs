@@ -15,6 +15,7 @@ mod identities;
 mod intake;
 mod invariants;
 mod kerberos;
+mod lengthened;
 mod load;
 mod memory;
 mod service;
@@ -46,6 +47,7 @@ use connection::Connection;
 use connections::Connections;
 use core::net::IpAddr;
 use intake::Intake;
+use lengthened::Lengthened;
 use rand_chacha::ChaCha8Rng;
 use service::Service;
 use session::{IdGenerator, LocalTable, SessionSecrets, Touches};
@@ -89,6 +91,7 @@ pub(crate) struct Clients {
     /// The active global sessions that have not been reported to the leader yet.
     touches: Touches,
     next_touch_report: Instant,
+    lengthened: Lengthened,
     ids: IdGenerator,
     /// Set while `vivarium top` is running.
     samples: Option<load::Samples>,
@@ -170,6 +173,7 @@ impl Clients {
             locals: LocalTable::new(config.tick, now),
             touches: Touches::new(),
             next_touch_report: now,
+            lengthened: Lengthened::default(),
             ids: random.ids,
             samples: None,
             counts: ClientCounts::default(),

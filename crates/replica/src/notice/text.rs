@@ -95,12 +95,19 @@ impl fmt::Display for Notice {
             Notice::TimeoutLengthened {
                 requested_ms,
                 granted_ms,
-            } => write!(
-                f,
-                "granted a session timeout of {granted_ms} ms instead of {requested_ms} ms, \
-                 because a round trip to the leader and its quorum takes too long for a shorter \
-                 one"
-            ),
+                omitted,
+            } => {
+                write!(
+                    f,
+                    "granted a session timeout of {granted_ms} ms instead of {requested_ms} ms, \
+                     because a round trip to the leader and its quorum takes too long for a shorter \
+                     one"
+                )?;
+                match omitted {
+                    0 => Ok(()),
+                    _ => write!(f, " (and {omitted} more since the last such message)"),
+                }
+            }
             Notice::Audit(_) | Notice::AuditLost { .. } => {
                 f.write_str("produced an audit log entry")
             }

@@ -174,6 +174,13 @@ pub(crate) fn a_server_that_has_just_started_measures_its_lease_before_it_grants
     let (_, response) = ensemble.handshake(follower, &request);
     let granted_ms = u32::from_be_bytes(response[8..12].try_into().unwrap());
     assert_eq!(u128::from(granted_ms), 7 * TICK.as_millis());
+
+    // The next such session gets no notice of its own.
+    let (_, next) = ensemble.handshake(follower, &request);
+    assert!(u32::from_be_bytes(next[8..12].try_into().unwrap()) > 1_000);
+    let notices = ensemble.notices(follower).into_iter();
+    let reported = notices.filter(|it| matches!(it, replica::Notice::TimeoutLengthened { .. }));
+    assert_eq!(reported.count(), 1);
 }
 
 #[test]
