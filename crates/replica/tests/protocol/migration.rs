@@ -46,6 +46,7 @@ impl Migrating {
             tree: Tree::new(TreeConfig {
                 extended_types: true,
                 sasl: true,
+                x509: true,
                 ..TreeConfig::new([1, 2])
             }),
             last: epoch,
@@ -251,6 +252,38 @@ fn srvr_names_the_settings_that_the_old_data_needs() {
         other.server.input(Input::PeerBytes { link, bytes });
         assert_eq!(other.lacks(), expected[usize::from(extended_types)..]);
     }
+}
+
+#[test]
+fn srvr_names_disabled_acl_schemes_and_a_memory_limit_that_is_too_small() {
+    let mut settings = Settings::from(config());
+    settings.config.auth.digest = None;
+    settings.memory_limit = Some(60_004);
+    let mut migrating = Migrating::start_with(settings, Some(b""));
+    let mut client = migrating.connect();
+    // Each znode is named after its scheme.
+    let with_acl = |path: &'static str, id: &'static str| {
+        let mut acl = open_acl().expect("it has an entry");
+        (acl[0].scheme, acl[0].id) = (Some(path[1..].into()), Some(id.into()));
+        Request::Write(Op::SetAcl {
+            path: Some(path.into()),
+            acl: Some(acl),
+            version: -1,
+        })
+    };
+    let open = [create("/digest", b"", 0), create("/x509", b"", 0)];
+    migrating.ask(&mut client, &open);
+    let mut expected = Vec::new();
+    for (request, setting) in [
+        (with_acl("/digest", "bob:c2VjcmV0"), Setting::Digest),
+        (with_acl("/x509", "CN=app"), Setting::X509),
+        (create("/large", &[0; 31_000], 0), Setting::MemoryLimit),
+    ] {
+        assert_eq!(migrating.lacks(), expected);
+        migrating.ask(&mut client, &[request]);
+        expected.push(setting);
+    }
+    assert_eq!(migrating.lacks(), expected);
 }
 
 #[test]
