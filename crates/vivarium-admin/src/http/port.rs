@@ -66,8 +66,8 @@ impl Port {
                     if let Some(omitted) = failures.on_retry(clock.now()) {
                         let name = self.name;
                         log.warn(format_args!(
-                        "{name}: the port is closed until its certificate can be used: {error}{omitted}"
-                    ));
+                            "{name}: the port is closed until its certificate can be used: {error}{omitted}"
+                        ));
                     }
                 }
             }
@@ -94,8 +94,8 @@ impl Port {
                     if let Some(omitted) = failures.on_retry(clock.now()) {
                         let host = self.host.as_deref().unwrap_or("all addresses");
                         log.warn(format_args!(
-                        "{name}: cannot listen on port {port} of {host} ({error}); retrying every second{omitted}"
-                    ));
+                            "{name}: cannot listen on port {port} of {host} ({error}); retrying every second{omitted}"
+                        ));
                     }
                 }
             }
