@@ -16,6 +16,7 @@ mod disk_faults;
 mod disks;
 mod file_reuse;
 mod hostile;
+mod leftovers;
 mod log_end;
 mod lost_files;
 mod misuse;

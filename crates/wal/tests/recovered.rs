@@ -441,42 +441,6 @@ impl Disk for CountingDisk {
     }
 }
 
-/// A copy-on-write volume whose free space is all in one file.
-struct FilledBy {
-    disk: MemDisk,
-    file: File,
-}
-
-impl Disk for FilledBy {
-    type Error = Stopped;
-
-    fn list(&mut self) -> Result<Vec<(File, u64)>, Stopped> {
-        self.disk.list()
-    }
-
-    fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, Stopped> {
-        let needs_space = matches!(op, DiskOp::Write { .. } | DiskOp::Allocate { .. });
-        if needs_space && self.disk.contents(&self.file).is_some() {
-            return Err(Stopped);
-        }
-        self.disk.run(op)
-    }
-}
-
-#[test]
-fn a_start_needs_no_space_that_its_temporary_files_hold() {
-    for name in ["snapshot.tmp", "staged.tmp", "kept.tmp"] {
-        let Harness {
-            mut disk, config, ..
-        } = durable_log();
-        let file = in_data(name);
-        disk.replace(&file, vec![7; 10]);
-        let mut disk = FilledBy { disk, file };
-        let opened = Wal::recover(config, &mut disk, 1, &mut Sink::default());
-        assert_eq!(opened.expect(name).1.records.len(), 11);
-    }
-}
-
 #[test]
 fn recovery_does_not_rewrite_records_known_to_be_durable() {
     let mut harness = durable_log();

@@ -97,11 +97,13 @@ fn after_a_lost_answer_the_members_are_tried_but_no_other_ensemble_is_changed() 
 /// Everything that the command prints after this answer.
 fn printed(members: &mut Members, text: &str) -> String {
     members.handle(Instant::ZERO, Input::Answered(text.to_owned()));
-    let lines = core::iter::from_fn(|| members.poll_output()).filter_map(|output| match output {
-        Output::Log(line) | Output::Finished(Err(line)) => Some(line),
-        _ => None,
-    });
-    lines.collect()
+    let mut lines = String::new();
+    while let Some(output) = members.poll_output() {
+        if let Output::Log(line) | Output::Finished(Err(line)) = output {
+            lines.push_str(&line);
+        }
+    }
+    lines
 }
 
 #[test]
