@@ -173,7 +173,7 @@ fn an_error_names_the_action_the_file_and_a_remedy() {
     let message = error.to_string();
     assert!(message.starts_with("could not sync "), "{message}");
     assert!(message.contains("log/vivarium-1/gone: "), "{message}");
-    assert!(message.contains("restore it"), "{message}");
+    assert!(message.contains("put it back"), "{message}");
     let full = DiskError {
         action: "write to",
         path: PathBuf::from("/d/log"),

@@ -667,7 +667,7 @@ rules! {
             "every commit of a write to the cutover znode: the new servers' disks";
         MigrationFinished M4 Safety "migration finished"
             "`migrate finish` succeeds only when the new ensemble has a leader and the old data, and cannot tell only after a restart or a trial"
-            "every command that succeeds, or to which no new server states a migration. That one of them comes at last is part of L1";
+            "every command that succeeds, or to which no new server states a migration. L1 requires that one of these eventually happens";
         NoOldMembers M5 Safety "no old members"
             "after the cutover no server lists the old ensemble's members"
             "every step: `/zookeeper/config`";
