@@ -46,6 +46,9 @@ fn send_http(requests: usize, adjust: fn(&mut ServerSettings)) {
         stream.write_all(b"GET / HTTP/1.1\r\n\r\n").unwrap();
         let _ = stream.read_to_end(&mut Vec::new());
     }
+    // The warning follows the close, and an ensemble that is stopping prints none. So wait for a
+    // later answer from the server's thread.
+    drop(connect(&ensemble));
 }
 
 #[test]
