@@ -464,6 +464,20 @@ mod tests {
     }
 
     #[test]
+    fn the_warning_of_an_unread_script_ends_when_either_advice_is_followed() {
+        let home = tempfile::tempdir().unwrap();
+        let warnings = |script: &str, defines: &[Define]| {
+            std::fs::write(home.path().join("zookeeper-env.sh"), script).unwrap();
+            env_script_warnings(&home.path().join("zoo.cfg"), defines)
+        };
+        let script = "JVMFLAGS='-Xmx1g -Djute.maxbuffer=9'";
+        let advice = format!("{:?}", warnings(script, &[]));
+        assert!(advice.contains("remove the flags"), "{advice}");
+        assert!(warnings("JVMFLAGS='-Xmx1g'", &[]).is_empty());
+        assert!(warnings(script, &[parse_define("jute.maxbuffer=9")]).is_empty());
+    }
+
+    #[test]
     fn a_port_and_a_directory_are_a_server_without_a_limit_on_connections() {
         let connections_max = |arguments: &[&str]| {
             let arguments: Vec<String> = arguments.iter().map(ToString::to_string).collect();

@@ -137,6 +137,18 @@ fn a_leader_that_cannot_reconfigure_is_not_asked_again() {
 }
 
 #[test]
+fn a_denied_change_names_the_credential_and_the_setting_that_it_must_match() {
+    let mut members = started(&Command::Remove(2));
+    answer(&mut members, TWO);
+    let output = feed(&mut members, 0, Input::Rejected(ErrorCode::NoAuth));
+    let Some(Output::Finished(Err(why))) = output else {
+        panic!("{output:?}");
+    };
+    assert!(why.contains("--auth digest:super:"), "{why}");
+    assert!(why.contains("superDigest"), "{why}");
+}
+
+#[test]
 fn the_advised_command_adds_a_client_port_to_a_server_with_several_addresses() {
     let config = format!("{TWO}server.3=c:1:2|d:1:2:observer");
     let advice = printed(&mut started(&Command::Promote(3)), &config);
