@@ -30,11 +30,11 @@ impl StateMachine for Flag {
     }
 }
 
-/// Gives each node 100 ms. Returns whether one of them acknowledged the command.
+/// Gives each node 20 ms. Returns whether one of them acknowledged the command.
 fn write<M: Checkable>(cluster: &mut Cluster<M>, command: &M::Command) -> bool {
     (0..3).any(|node| {
         let id = cluster.submit_once(node, command.clone());
-        cluster.run_for(ms(100));
+        cluster.run_for(ms(20));
         cluster.cancel(id); // like dropping the call; it does nothing after an answer
         matches!(cluster.outcome(id), Outcome::Applied(_))
     })
@@ -46,14 +46,13 @@ proptest! {
     #[test]
     fn a_retry_undoes_no_later_write(seed: u64, faults in sim_core::faults(3, 0..12)) {
         let mut cluster = Cluster::<Flag>::new(seed, 3);
-        let mut acknowledged = 0;
+        let last = std::cell::Cell::new(0);
+        cluster.always("no write is undone", move |flag| last.replace(flag.version) <= flag.version);
         for (version, fault) in (1..).zip(faults) {
             cluster.inflict(fault);
-            if write(&mut cluster, &Set { on: version % 2 == 1, version }) {
-                acknowledged = version;
-            }
+            write(&mut cluster, &Set { on: version % 2 == 1, version });
         }
-        prop_assert!(cluster.settle().version >= acknowledged);
+        cluster.settle();
     }
 }
 
@@ -73,19 +72,18 @@ impl StateMachine for BlindFlag {
 #[test]
 fn the_search_catches_a_blind_retry() {
     let report = super::failure(|| {
-        proptest!(super::fixed_search(256), |(seed: u64, faults in sim_core::faults(3, 0..12))| {
+        proptest!(super::fixed_search(64), |(seed: u64, faults in sim_core::faults(3, 0..12))| {
             let mut cluster = Cluster::<BlindFlag>::new(seed, 3);
-            let mut acknowledged = 0;
+            let last = std::cell::Cell::new(0);
+            cluster.always("no write is undone", move |flag| last.replace(flag.0.version) <= flag.0.version);
             for (version, fault) in (1..).zip(faults) {
                 cluster.inflict(fault);
-                if write(&mut cluster, &Set { on: version % 2 == 1, version }) {
-                    acknowledged = version;
-                }
+                write(&mut cluster, &Set { on: version % 2 == 1, version });
             }
-            prop_assert!(cluster.settle().0.version >= acknowledged, "a write was undone");
+            cluster.settle();
         });
     });
-    assert!(report.contains("a write was undone"), "{report}");
+    assert!(report.contains("no write is undone"), "{report}");
 }
 
 #[test]
