@@ -37,19 +37,27 @@ pub fn faults(machines: usize, count: impl Into<SizeRange>) -> impl Strategy<Val
     let kinds: Vec<Kind> = weighted.into_iter().flatten().collect();
     let choices = (0..kinds.len(), 0..machines, 0..machines);
     let fault = choices.prop_map(move |(kind, one, other)| kinds[kind](one, other));
-    Faults(vec(fault, count))
+    minimal_lists(vec(fault, count), Some(Fault::Heal))
+}
+
+/// The lists of another strategy, which shrink until no element can be removed or replaced with
+/// `harmless`.
+pub fn minimal_lists<T: Copy + PartialEq + Debug>(
+    lists: impl Strategy<Value = Vec<T>>,
+    harmless: Option<T>,
+) -> impl Strategy<Value = Vec<T>> {
+    MinimalLists(lists, harmless)
 }
 
 #[derive(Debug)]
-struct Faults<S>(S);
+struct MinimalLists<S, T>(S, Option<T>);
 
-impl<S: Strategy<Value = Vec<Fault>>> Strategy for Faults<S> {
-    type Tree = Shrinking<Fault>;
-    type Value = Vec<Fault>;
+impl<S: Strategy<Value = Vec<T>>, T: Copy + PartialEq + Debug> Strategy for MinimalLists<S, T> {
+    type Tree = Shrinking<T>;
+    type Value = Vec<T>;
 
     fn new_tree(&self, runner: &mut TestRunner) -> NewTree<Self> {
-        let faults = self.0.new_tree(runner)?.current();
-        Ok(Shrinking::new(faults, Some(Fault::Heal)))
+        Ok(Shrinking::new(self.0.new_tree(runner)?.current(), self.1))
     }
 }
 

@@ -3,12 +3,14 @@
 
 mod addresses;
 mod boundary;
+mod incidents;
 mod process;
 mod runtime;
 mod server;
 mod simulation;
 mod timeline;
 
+pub use incidents::{Group, Step, incidents};
 #[doc(hidden)]
 pub use process::current_runtime;
 pub use sim_core::{Fault, faults, proptest};

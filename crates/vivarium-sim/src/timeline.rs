@@ -36,6 +36,8 @@ pub(crate) struct Timeline {
     pub(crate) test_machine: Option<usize>,
     /// The znodes whose whole history is kept and reported.
     pub(crate) followed: Vec<String>,
+    pub(crate) writes_sent: u64,
+    pub(crate) writes_acknowledged: u64,
 }
 
 enum Row {

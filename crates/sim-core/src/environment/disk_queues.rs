@@ -111,8 +111,9 @@ impl Environment {
         self.begin_disk_task(machine, index);
     }
 
-    pub(super) fn resume_disk(&mut self, machine: usize) {
-        self.machines[machine].is_disk_stalled = false;
+    /// Ends the stall of a machine's disk. Returns whether there was one.
+    pub fn resume_disk(&mut self, machine: usize) -> bool {
+        let was_stalled = std::mem::take(&mut self.machines[machine].is_disk_stalled);
         let queues = self.process(machine).map(|process| &process.disk_queues.0);
         let overdue: Vec<usize> = (queues.into_iter().flatten().enumerate())
             .filter(|(_, queue)| queue.running.as_ref().is_some_and(|it| it.is_overdue))
@@ -121,6 +122,7 @@ impl Environment {
         for index in overdue {
             self.complete_disk_task(machine, index);
         }
+        was_stalled
     }
 }
 

@@ -21,6 +21,11 @@ impl Simulation {
         self.timeline.followed.push(path.to_owned());
     }
 
+    pub(super) fn name_and_role(&self, machine: usize) -> String {
+        let is_leader = self.leader() == Some(machine);
+        self.name(machine) + if is_leader { " (the leader)" } else { "" }
+    }
+
     /// A machine's name in reports, which has its number in a [`Fault`](crate::Fault).
     pub(super) fn name(&self, machine: usize) -> String {
         if machine < self.servers.len() {

@@ -1,5 +1,6 @@
 //! The faults of a run, as Rust that repeats it.
 
+use crate::Step;
 use sim_core::Fault;
 use sim_core::internal::Micros;
 use std::fmt;
@@ -10,6 +11,8 @@ pub(super) struct Script {
     /// The faults that the test has passed to `inflict`. Its own code decides their times.
     pub(super) explicit: Vec<Fault>,
     pub(super) periods: Vec<Period>,
+    /// The steps of each call of `run_incidents`.
+    pub(super) incidents: Vec<Vec<Step>>,
 }
 
 /// A call of `run_with_faults`.
@@ -32,6 +35,12 @@ impl fmt::Display for Script {
             let faults: Vec<_> = self.explicit.iter().copied().map(expression).collect();
             writeln!(f, "// What the test passed to inflict:")?;
             writeln!(f, "let faults = [{}];", faults.join(", "))?;
+        }
+        if !self.incidents.is_empty() {
+            writeln!(f, "use vivarium_sim::{{Group::*, Step::*}};")?;
+        }
+        for steps in &self.incidents {
+            writeln!(f, "simulation.run_incidents(&{steps:?});")?;
         }
         for (call, period) in (1..).zip(&self.periods) {
             match self.periods.len() {

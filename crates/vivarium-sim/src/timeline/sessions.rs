@@ -28,6 +28,11 @@ pub(super) struct Ephemerals {
 }
 
 impl Timeline {
+    /// The last transaction that any server has applied.
+    pub(crate) fn applied(&self) -> Zxid {
+        self.sessions.applied
+    }
+
     /// Notes the sessions whose end this server is the first to apply.
     pub(crate) fn observe_server(&mut self, now: Micros, replica: &Replica) {
         if replica.applied() <= self.sessions.applied || !replica.is_serving() {
