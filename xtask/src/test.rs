@@ -17,7 +17,7 @@ Run all tests, including doctests, then a range of simulation seeds.
 A test is named when it has run for five minutes, and fails after thirty.
 
 Usage: cargo xtask test [--seeds A..B]
-       cargo xtask test [-p CRATE] [--lib] [--test NAME] [--doc] [--only NAME]
+       cargo xtask test [-p CRATE] [--lib] [--test NAME] [--doc] [--only NAME] [--mutant NAME]
 
   --seeds A..B          Seeds for short simulation runs; 0..0 skips them [default: 0..200]
 
@@ -27,7 +27,14 @@ These options run a part of the tests, and no seeds. They reuse the same build.
   --lib                 Only the unit tests of libraries
   --test NAME           Only this integration test binary; may be repeated
   --doc                 Only the doctests
-  --only NAME           Only the tests with NAME in their path; add -p to build less";
+  --only NAME           Only the tests with NAME in their path; add -p to build less
+  --mutant NAME         Run consistency properties against a deliberate bug from sim/mutants.md,
+                        and save no failing case; needs -p vivarium-sim --only consistency::";
+
+/// The package and the module of the tests that can run against a mutant.
+const PROPERTIES: (&str, &str) = ("vivarium-sim", "consistency::");
+
+const MUTANT_VARIABLE: &str = "VIVARIUM_MUTANT";
 
 /// The default simulation seeds.
 pub(crate) const SEEDS: &str = "0..200";
@@ -39,6 +46,7 @@ struct Selection {
     /// Cargo's options for them, such as `--lib`.
     targets: Vec<String>,
     name: Option<String>,
+    mutant: Option<String>,
 }
 
 impl Selection {
@@ -52,7 +60,33 @@ impl Selection {
             // Without `--quiet`, cargo names every test binary.
             command.args(["--quiet", "--", name, "--format", "pretty"]);
         }
+        match &self.mutant {
+            Some(mutant) => command.env(MUTANT_VARIABLE, mutant),
+            None => command.env_remove(MUTANT_VARIABLE),
+        };
         command
+    }
+
+    /// A test that ignores the mutant would pass, as if it had run against the bug and missed it.
+    /// `list` builds and lists the selected tests, so it comes last.
+    fn check_mutant(&self, list: impl FnOnce() -> Result<String>) -> Result<()> {
+        let Some(mutant) = &self.mutant else {
+            return Ok(());
+        };
+        names::check_mutant(mutant)?;
+        let (package, module) = PROPERTIES;
+        let is_other = |line: &str| line.ends_with(": test") && !line.starts_with(module);
+        if self.packages != [package]
+            || self.name.is_none()
+            || self.targets.iter().any(|it| !it.starts_with("--test="))
+            || list()?.lines().any(is_other)
+        {
+            bail!(lexopt::Error::from(format!(
+                "--mutant applies only to the consistency properties, but other tests are selected; \
+                 use -p {package} --only {module}"
+            )));
+        }
+        Ok(())
     }
 }
 
@@ -66,6 +100,7 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
             "lib" | "doc" => selection.targets.push(format!("--{name}")),
             "test" => selection.targets.push(format!("--test={}", value()?)),
             "only" => selection.name = Some(value()?),
+            "mutant" => selection.mutant = Some(value()?),
             _ => return Ok(false),
         }
         Ok(true)
@@ -76,6 +111,10 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
     if !should_run {
         return Ok(ExitCode::SUCCESS);
     }
+    selection.check_mutant(|| {
+        let list = || xtask::output(selection.command().arg("--list"));
+        with_progress(|| "test: building".to_owned(), list)
+    })?;
     if selection.packages.is_empty() {
         platform::require_unix("testing all crates", platform::PORTABLE_TESTS)?;
     }
@@ -94,6 +133,9 @@ fn run_part(selection: &Selection) -> Result<ExitCode> {
             Some(name) => bail!("no test has `{name}` in its path"),
             None => bail!("these options select no test"),
         }
+    }
+    if let Some(mutant) = selection.mutant.as_ref().filter(|_| all_passed) {
+        println!("test: no case detected {mutant}; PROPTEST_CASES=1000 runs more");
     }
     println!("{} passed, {} failed", counts.passed, counts.failed);
     Ok(ExitCode::from(u8::from(!all_passed)))
@@ -179,4 +221,32 @@ fn cargo_test(selection: &Selection) -> Result<(Counts, bool)> {
     with_progress(state, || {
         watchdog::supervise(&mut command, || started.elapsed(), on_line)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_mutant_needs_a_known_name_and_only_properties() {
+        let (known, property) = ("quorum-off-by-one", "consistency::a: test\n\n1 test");
+        let mixed = "consistency::a: test\nclient::a: test";
+        for (mutant, package, name, listed, is_accepted) in [
+            (known, "vivarium-sim", Some("a"), property, true),
+            ("quorum", "vivarium-sim", Some("a"), property, false),
+            (known, "wal", Some("a"), property, false),
+            (known, "vivarium-sim", None, property, false),
+            (known, "vivarium-sim", Some("a"), mixed, false),
+        ] {
+            let selection = Selection {
+                packages: vec![package.to_owned()],
+                targets: Vec::new(),
+                name: name.map(str::to_owned),
+                mutant: Some(mutant.to_owned()),
+            };
+            let result = selection.check_mutant(|| Ok(listed.to_owned()));
+            assert_eq!(result.is_ok(), is_accepted, "{mutant} {package} {listed}");
+            assert!(result.err().is_none_or(|it| it.is::<lexopt::Error>()));
+        }
+    }
 }
