@@ -1,6 +1,6 @@
 //! A failing property is small, saved and readable.
 
-use crate::consistency::{faults, run};
+use crate::single_faults::{faults, run};
 use proptest::test_runner::{Config, FileFailurePersistence, RngSeed};
 use std::cell::{Cell, RefCell};
 use std::panic::{AssertUnwindSafe, catch_unwind};

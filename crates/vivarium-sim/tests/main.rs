@@ -6,6 +6,8 @@ mod boundary;
 mod careless;
 mod client;
 mod consistency;
+#[cfg(mutants)]
+mod detection;
 mod failures;
 mod fence;
 #[path = "../examples/game.rs"]
@@ -16,6 +18,7 @@ mod machines;
 mod network;
 mod reports;
 mod silent;
+mod single_faults;
 #[path = "../examples/worker.rs"]
 #[expect(dead_code, reason = "the example's `main` is not needed")]
 mod worker;

@@ -32,6 +32,14 @@ impl Preparation<'_> {
                 }
                 Err(code) => {
                     zk_types::mutant!(
+                        "multi-ignores-a-failed-check",
+                        if let Op::Check { version, .. } = *op {
+                            let path = "/".into();
+                            txns.push(Txn::Check { path, version });
+                            continue;
+                        }
+                    );
+                    zk_types::mutant!(
                         "failed-multi-leaves-its-first-change-pending",
                         notes_before = self.pending.len().min(notes_before + 1)
                     );
