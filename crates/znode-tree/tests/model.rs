@@ -1,12 +1,15 @@
 //! Compares the tree with a reference model, under random pipelined requests from several sessions
 //! and concurrent snapshots.
 
+mod contention;
+mod limits;
 #[allow(
     unreachable_pub,
     clippy::wildcard_enum_match_arm,
     reason = "a module of a test is reached from that test, and is plain rather than strict"
 )]
 mod reference;
+mod script;
 
 use crate::support::*;
 use proptest::prelude::*;
@@ -41,6 +44,20 @@ fn step() -> impl Strategy<Value = Step> {
         4 => (0..300_usize).prop_map(Step::Chunk),
         1 => Just(Step::AbandonSnapshot),
     ]
+}
+
+fn identities_of(client: usize) -> Vec<Identity> {
+    match client {
+        0 => vec![identity("ip", "1.2.3.4"), identity("digest", USER)],
+        1 => Vec::new(),
+        _ => superuser().into(),
+    }
+}
+
+fn assert_consistent(tree: &Tree) {
+    let mut violated = Vec::new();
+    tree.recount(&mut violated);
+    assert!(violated.is_empty(), "{violated:?}");
 }
 
 /// A snapshot in progress: its expected contents, its bytes so far, and the transactions applied
@@ -89,12 +106,7 @@ impl Harness {
     fn step(&mut self, step: Step) {
         match step {
             Step::Request(client, op) => {
-                let identities: &[Identity] = match client {
-                    0 => &[identity("ip", "1.2.3.4"), identity("digest", USER)],
-                    1 => &[],
-                    _ => &[identity("super", "")],
-                };
-                self.write_as(self.sessions[client], identities, &op);
+                self.write_as(self.sessions[client], &identities_of(client), &op);
             }
             Step::Apply(count) => {
                 for _ in 0..count.min(self.server.queue.len()) {
@@ -200,9 +212,16 @@ impl Harness {
 
     fn reap(&mut self) {
         self.settle();
+        for path in self.due(20) {
+            self.write_as(SessionId::NONE, &[], &delete_container(&path));
+        }
+    }
+
+    /// The containers and TTL znodes that are due, on which the tree and the model must agree.
+    fn due(&self, never_used_ms: i64) -> Vec<String> {
         let now = self.server.now;
         let limits = ReapLimits {
-            never_used_ms: Some(20),
+            never_used_ms: Some(never_used_ms),
             count_max: 100,
         };
         let mut due: Vec<String> = self
@@ -213,10 +232,8 @@ impl Harness {
             .map(String::from)
             .collect();
         due.sort();
-        assert_eq!(due, self.model.due(now, 20));
-        for path in due {
-            self.write_as(SessionId::NONE, &[], &delete_container(&path));
-        }
+        assert_eq!(due, self.model.due(now, never_used_ms));
+        due
     }
 
     fn chunk(&mut self, bytes_max: usize) {
@@ -236,10 +253,12 @@ impl Harness {
         };
         let mut tree = load(&running.bytes);
         assert_eq!(dump(&tree), running.expected);
+        assert_consistent(&tree);
         for (header, txn) in &running.since {
             tree.apply(header, txn, &mut |_| {});
         }
         assert_eq!(dump(&tree), dump(&self.server.tree));
+        assert!(tree.quotas().eq(self.server.tree.quotas()));
         let due = |tree: &Tree| {
             let limits = ReapLimits {
                 never_used_ms: Some(0),

@@ -1,5 +1,6 @@
 //! A simple reference model of ZooKeeper's tree, written from the documentation.
 
+use super::limits::{Usage, data_bytes, length};
 use crate::WriteOutcome;
 use std::collections::{BTreeMap, BTreeSet};
 use zk_types::{
@@ -27,6 +28,12 @@ pub struct ModelNode {
 pub struct Model {
     pub nodes: BTreeMap<String, ModelNode>,
     pub closed: BTreeSet<SessionId>,
+    /// The hard limits of each enforced quota.
+    pub quotas: BTreeMap<&'static str, Usage>,
+    /// The bytes that are left below the memory limit before the next request.
+    pub memory_room: Option<i64>,
+    /// Later transactions are still pending.
+    pub applied: Zxid,
 }
 
 /// The sender, zxid and time of a request.
@@ -63,6 +70,9 @@ impl Model {
         Model {
             nodes: nodes.into(),
             closed: BTreeSet::new(),
+            quotas: BTreeMap::new(),
+            memory_room: None,
+            applied: Zxid(u64::MAX),
         }
     }
 
@@ -72,7 +82,13 @@ impl Model {
         op: &Op<'_>,
     ) -> Result<WriteOutcome, Refusal> {
         let Op::Multi(ops) = op else {
-            return self.operation(context, op).map_err(Refusal::Error);
+            let before = self.memory_room.map(|_| self.clone());
+            let reply = self.operation(context, op).map_err(Refusal::Error)?;
+            if let Some(before) = before.filter(|before| self.exceeds_memory(before)) {
+                *self = before;
+                return Err(Refusal::Error(ErrorCode::QuotaExceeded));
+            }
+            return Ok(reply);
         };
         let is_undecodable = |op: &Op<'_>| match op {
             Op::Create(op) => op.call != CreateCall::Ttl && !(0..=4).contains(&op.flags),
@@ -89,23 +105,33 @@ impl Model {
             in_multi: true,
             ..context
         };
-        let mut replies = Vec::new();
-        for op in ops {
+        let refusal = |index, code| {
+            let mut codes = vec![None; index];
+            codes.push(Some(code));
+            codes.resize(ops.len(), Some(ErrorCode::RuntimeInconsistency));
+            Err(Refusal::Multi(codes))
+        };
+        let (mut replies, mut first_too_large) = (Vec::new(), None);
+        for (index, op) in ops.iter().enumerate() {
             match self.operation(context, op) {
                 Ok(reply) => replies.push(reply),
                 Err(code) => {
                     *self = before;
-                    let mut codes = vec![None; replies.len()];
-                    codes.push(Some(code));
-                    codes.resize(ops.len(), Some(ErrorCode::RuntimeInconsistency));
-                    return Err(Refusal::Multi(codes));
+                    return refusal(index, code);
                 }
             }
+            if self.exceeds_memory(&before) {
+                first_too_large.get_or_insert(index);
+            }
+        }
+        if let Some(index) = first_too_large.filter(|_| self.exceeds_memory(&before)) {
+            *self = before;
+            return refusal(index, ErrorCode::QuotaExceeded);
         }
         Ok(WriteOutcome::Multi(replies))
     }
 
-    fn operation(
+    pub fn operation(
         &mut self,
         context: RequestContext<'_>,
         op: &Op<'_>,
@@ -125,16 +151,7 @@ impl Model {
             }
             Op::DeleteContainer { path } => {
                 let path = path.as_deref().unwrap();
-                let node = self.node(path)?;
-                let (kind, mtime) = (node.kind, node.mtime);
-                if !self.children(path).is_empty() {
-                    return Err(ErrorCode::NotEmpty);
-                }
-                match kind {
-                    NodeKind::Container => {}
-                    NodeKind::Ttl(ttl) if context.time.0 - mtime.0 > ttl => {}
-                    _ => return Err(ErrorCode::BadVersion),
-                }
+                self.check_reapable(path, context.time)?;
                 self.remove_childless(context, path)
             }
             Op::SetData {
@@ -145,6 +162,8 @@ impl Model {
                 self.check_session(context)?;
                 let path = validate_path(path.as_deref().unwrap())?;
                 check_permission(&self.node(path)?.acl, Perms::WRITE, context)?;
+                let growth = length(data.as_deref()) - data_bytes(self.node(path)?);
+                self.check_quota(path, [0, growth])?;
                 check_version(*version, self.node(path)?.version)?;
                 let node = self.nodes.get_mut(path).unwrap();
                 node.data = data.as_ref().map(|data| data.to_vec());
@@ -191,6 +210,19 @@ impl Model {
         }
     }
 
+    pub fn check_reapable(&self, path: &str, now: WallTime) -> Result<(), ErrorCode> {
+        let node = self.node(path)?;
+        if !self.children(path).is_empty() {
+            return Err(ErrorCode::NotEmpty);
+        }
+        match node.kind {
+            // The reaper cannot have judged the age of a pending change.
+            NodeKind::Container if node.creations > 0 || node.mzxid <= self.applied => Ok(()),
+            NodeKind::Ttl(ttl) if now.0 - node.mtime.0 > ttl => Ok(()),
+            _ => Err(ErrorCode::BadVersion),
+        }
+    }
+
     fn keeper(
         &mut self,
         context: RequestContext<'_>,
@@ -218,6 +250,10 @@ impl Model {
                 let own = self.stat(path);
                 check_version(stat.cversion, own.cversion)?;
                 check_version(stat.num_children, own.num_children)?;
+                // The tests state either those two fields, or all of them.
+                if stat.version != -1 && *stat != own {
+                    return Err(ErrorCode::BadVersion);
+                }
             }
             KeeperOp::TryDelete { path, version } => {
                 let delete = Op::Delete {
@@ -318,6 +354,7 @@ impl Model {
         if matches!(parent_node.kind, NodeKind::Ephemeral(_)) {
             return Err(ErrorCode::NoChildrenForEphemerals);
         }
+        self.check_quota(&path, [1, length(op.data.as_deref())])?;
         let kind = match (op.call, op.flags) {
             (CreateCall::Container, _) | (_, 4) => NodeKind::Container,
             (_, 1 | 3) => NodeKind::Ephemeral(context.session),
@@ -382,7 +419,9 @@ impl Model {
     }
 
     pub fn children(&self, path: &str) -> Vec<&str> {
-        let is_child = |other: &&String| *other != "/" && parent(other) == path;
+        let is_child = |other: &&String| {
+            other.len() > path.len() && other.starts_with(path) && parent(other) == path
+        };
         self.nodes
             .keys()
             .filter(is_child)
@@ -461,7 +500,7 @@ impl Model {
     }
 }
 
-fn parent(path: &str) -> &str {
+pub fn parent(path: &str) -> &str {
     match path.rsplit_once('/').unwrap().0 {
         "" => "/",
         parent => parent,
