@@ -286,7 +286,8 @@ fn request() -> BoxedStrategy<Action> {
     let part = || draft(&[Verb::Check, Verb::CheckNotExists, Verb::CheckStat]);
     let request = prop_oneof![
         2 => draft(&[Verb::SetAcl, Verb::SetAcl, Verb::DeleteContainer]).prop_map(Request::Single),
-        1 => (vec(part(), 0..7), vec(part(), 0..3)).prop_map(|(valid, rest)| Request::Multi(valid, rest)),
+        1 => (vec(part(), 0..7), vec(part(), 0..3))
+            .prop_map(|(valid, rest)| Request::Multi(valid, rest)),
     ];
     // About nothing, about one znode, or a few znodes and ACLs.
     let room = option::weighted(0.15, prop_oneof![-2..3_i64, 194..202_i64, -400..1200_i64]);
