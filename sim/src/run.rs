@@ -53,17 +53,26 @@ pub fn run_twice(options: &Options) -> Report {
 
 /// Runs a script to its verdict. A recorded script repeats the events of the recorded run.
 pub fn run_script(script: &Script, trace: Tracing) -> Report {
-    if !script.knobs.neighbours {
-        return engine::run_script(script, trace);
+    let mut report = if script.knobs.neighbours {
+        play(script, trace, 0).report
+    } else {
+        engine::run_script(script, trace)
+    };
+    if report.failed() {
+        describe_script(&mut report, script);
     }
-    play(script, trace, 0).report
+    report
 }
 
 /// As [`run_script`]; also returns the noise that can be turned off, and the executed part of the
 /// script.
 pub fn run_script_with_tape(script: &Script) -> (Report, Tape, Script) {
     if !script.knobs.neighbours {
-        return engine::run_script_with_tape(script);
+        let (mut report, tape, executed) = engine::run_script_with_tape(script);
+        if report.failed() {
+            describe_script(&mut report, script);
+        }
+        return (report, tape, executed);
     }
     (
         run_script(script, Tracing::Off),
@@ -79,11 +88,31 @@ pub fn run_scenario(scenario: &Scenario) -> Outcome {
 
 /// Like [`run_scenario`], with a trace in the report.
 pub fn trace_scenario(scenario: &Scenario, trace: Tracing) -> Outcome {
-    if !scenario.script.knobs.neighbours {
-        return scenario::run_scenario(scenario, trace);
+    let mut outcome = if scenario.script.knobs.neighbours {
+        let played = play(&scenario.script, trace, 0);
+        played
+            .playback
+            .into_outcome(scenario, played.report, &played.notes)
+    } else {
+        scenario::run_scenario(scenario, trace)
+    };
+    describe_script(&mut outcome.report, &scenario.script);
+    outcome
+}
+
+/// Rewrites the setup in a report: a script's faults are not drawn, and no seed repeats its run.
+fn describe_script(report: &mut Report, script: &Script) {
+    let mut knobs = script.knobs.clone();
+    knobs.faults.clear();
+    knobs.has_scripted_faults = true;
+    report.drawn = knobs.describe();
+    if report.signature.is_some()
+        && let Some(setup) = report.story.first_mut()
+    {
+        *setup = format!("setup: {}", report.drawn);
     }
-    let played = play(&scenario.script, trace, 0);
-    played
-        .playback
-        .into_outcome(scenario, played.report, &played.notes)
+    if let Some(trace) = &mut report.trace {
+        trace.header.drawn.clone_from(&report.drawn);
+        trace.header.story.clone_from(&report.story);
+    }
 }

@@ -94,3 +94,66 @@ fn the_events_of_stories_have_no_debug_text() {
     found.dedup();
     assert!(found.is_empty(), "{found:#?}");
 }
+
+#[test]
+fn knobs_obey_the_limit_on_machines() {
+    for knob in [
+        "servers = 63",
+        "clients = 62",
+        "clients = 18446744073709551615",
+    ] {
+        let text = format!("ensemble 3 servers 2 clients\nknob {knob}\nexpect pass");
+        assert_eq!(sim::Scenario::read(&text).expect_err(knob).line, 2);
+    }
+    assert!(sim::Scenario::read("knob clients = 63\nknob servers = 1").is_ok());
+}
+
+#[test]
+fn the_command_that_repeats_a_scenario_quotes_its_path() {
+    let scenario = "when s1 applied 9.9: crash s1\nfaults end at 1s";
+    fs::write(format!("{DIRECTORY}/it's.zks"), scenario).expect("the directory is writable");
+    let text = simulate("--scenario it's.zks", 15);
+    assert!(text.ends_with("--scenario 'it'\\''s.zks'\n"), "{text}");
+}
+
+#[cfg(mutants)]
+#[test]
+fn a_report_has_the_expected_reply_and_the_events_of_its_znode() {
+    for (mutant, requests, seen) in [
+        (
+            "ephemeral-kept-after-expiry",
+            "at 3s: c1 close\nat 4s: c2 exists /a",
+            "with success; expected NoNode",
+        ),
+        (
+            "ephemeral-kept-after-expiry",
+            "at 3s: c1 close",
+            "still has /a; expected it to be gone",
+        ),
+        (
+            "stat-with-the-wrong-mzxid",
+            "at 3s: c1 set /a null",
+            "with mzxid 1.3; expected mzxid 1.4",
+        ),
+        (
+            "stat-with-the-wrong-mzxid",
+            "at 3s: c1 exists /",
+            "with mzxid 1.3; expected mzxid 0.0",
+        ),
+    ] {
+        let scenario = format!(
+            "ensemble 3 servers 2 clients\nat 2s: c1 create /a null ephemeral\n{requests}\n\
+             at 5s: isolate s1 for 1ms\nat 6s: c2 create /later null\nfaults end at 7s"
+        );
+        fs::write(format!("{DIRECTORY}/wrong.zks"), scenario).expect("the directory is writable");
+        let text = simulate(&format!("--scenario wrong.zks --mutant {mutant}"), 11);
+        let (_, report) = text.split_once("  setup: ").expect(&text);
+        assert!(
+            report.contains(seen) && report.contains(" reads from "),
+            "{report}"
+        );
+        for words in ["no faults", "seed 0", "error 0", "/later"] {
+            assert!(!report.contains(words), "`{words}` in {report}");
+        }
+    }
+}

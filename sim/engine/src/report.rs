@@ -4,11 +4,14 @@ use serde::Serialize;
 use sim_oracles::liveness::Recovery;
 use sim_oracles::rule::{Rule, Tally};
 use sim_oracles::violation::Violation;
-use sim_script::options::{Options, Profile, Variant};
+use sim_script::options::{Options, Profile, Tracing, Variant};
 use sim_script::scenario::Verdict;
-use sim_trace::story::command;
+use sim_trace::story::{command, explain};
 use sim_trace::trace::{Header, Trace};
 use std::collections::BTreeMap;
+
+/// The trace of a longer run would take too much memory on every core of a search.
+const EXPLAINED_EVENTS_MAX: u64 = 300_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Report {
@@ -43,7 +46,7 @@ pub struct Report {
     pub rules: Tally,
     /// The run's settings, in one line.
     pub drawn: String,
-    /// A failure in at most a dozen lines, the last of which is the command that repeats it.
+    /// A failure in a few lines, the last of which is the command that repeats it.
     pub story: Vec<String>,
     /// Every event, if the run was traced.
     #[serde(skip)]
@@ -76,13 +79,16 @@ impl Report {
         }
     }
 
-    /// Adds the run's trace, with this report as its header.
+    /// Adds the run's trace, with this report as its header. The story then quotes the trace.
     pub fn attach(
         &mut self,
         mut trace: Box<Trace>,
         options: &Options,
         violation: Option<&Violation>,
     ) {
+        if let Some(violation) = violation {
+            explain(&mut self.story, &trace, violation);
+        }
         trace.header = Header {
             seed: self.seed,
             profile: self.profile.name().to_owned(),
@@ -95,6 +101,17 @@ impl Report {
             story: self.story.clone(),
         };
         self.trace = Some(trace);
+    }
+
+    /// Takes the story of a failure from a traced repetition, which knows each event's causes.
+    pub fn explain_with(&mut self, repeat: impl FnOnce(Tracing) -> Report) {
+        if self.signature.is_none() || self.events > EXPLAINED_EVENTS_MAX {
+            return;
+        }
+        let traced = repeat(Tracing::Full);
+        if traced.rule == self.rule {
+            self.story = traced.story;
+        }
     }
 
     /// The options that repeat the run, without a trace.

@@ -6,7 +6,7 @@ pub mod acl;
 pub mod bytes;
 pub mod chain;
 pub mod collections;
-mod describe;
+pub mod describe;
 pub mod evidence;
 pub mod image;
 pub mod keeper;

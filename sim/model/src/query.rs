@@ -1,6 +1,7 @@
 //! Decodes the less common read requests: those for ACLs, sessions, watches, or many nodes at once.
 
 use crate::bytes::{Bytes, Malformed};
+use crate::describe::watch_kind;
 use crate::keeper::{Guard, List};
 use crate::wire::{Request, opcode, parts, request};
 use smol_str::SmolStr;
@@ -99,8 +100,10 @@ impl Query {
                 path,
                 kind,
                 is_removal: true,
-            } => format!("removeWatches {path} {kind}"),
-            Query::Watches { path, kind, .. } => format!("checkWatches {path} {kind}"),
+            } => format!("removeWatches {path} {}", watch_kind(*kind)),
+            Query::Watches { path, kind, .. } => {
+                format!("checkWatches {path} {}", watch_kind(*kind))
+            }
             Query::Guard(guard) => guard.words(),
             Query::List(list) => format!("filteredList {} filter {}", list.path, list.filter),
             Query::Subtree { path, paths_max } => format!("listRecursive {path} limit {paths_max}"),

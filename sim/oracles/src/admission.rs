@@ -5,6 +5,7 @@ use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_model::bytes::Bytes;
 use sim_model::collections::SortedSet;
+use sim_model::describe::outcome;
 use sim_model::login::{Expected, nonce_in};
 use sim_model::model::code;
 use sim_model::wire::{Exchange, Request, Tap};
@@ -18,8 +19,8 @@ pub(crate) fn check_admission(taps: &[Tap], may_throttle: bool) -> Result<(), Vi
         for exchange in tap.exchanges() {
             let expected = tap.logins.expected(exchange.frame);
             let violation = |rule: Rule, instead: &str| {
-                let (request, error) = (exchange.request.words(), exchange.error);
-                let seen = format!("{request} was answered with error {error}, {instead}");
+                let (request, error) = (exchange.request.words(), outcome(exchange.error));
+                let seen = format!("{request} was answered with {error}, {instead}");
                 let violation = rule.violated(seen);
                 Err(violation.client(tap.client).server(tap.server))
             };
@@ -77,7 +78,7 @@ fn describe(expected: Option<&Expected>) -> String {
         Some(Expected::Challenge) => "but had to get a challenge with a new nonce".to_owned(),
         Some(Expected::Token(Some(_))) => "but had to get the next SASL token".to_owned(),
         Some(Expected::Token(None)) => "but had to get a reply without a token".to_owned(),
-        Some(Expected::Rejected(code)) => format!("but had to be rejected with {code}"),
+        Some(Expected::Rejected(code)) => format!("but had to be rejected with {}", outcome(*code)),
         Some(Expected::Closed) => "but had to close the connection".to_owned(),
     }
 }

@@ -8,7 +8,8 @@ mod past;
 pub mod search;
 
 pub(crate) use self::answers::failure;
-use self::answers::{Stamps, answer_matches};
+pub use self::answers::multi_failure;
+use self::answers::{Stamps, answer_matches, difference};
 use self::past::{
     SeenZxids, at_most_once, failed_writes_change_nothing, in_order, own_writes_are_seen,
     writes_keep_their_order,
@@ -22,9 +23,10 @@ use core::cell::Cell;
 use sim_model::acl::Caller;
 use sim_model::collections;
 use sim_model::collections::SortedMap;
+use sim_model::describe::outcome;
 use sim_model::evidence::FEATURES;
 use sim_model::keeper::possible_stamps;
-use sim_model::model::{Writer, code};
+use sim_model::model::{Answer, Writer, code};
 use sim_model::query::Query;
 use sim_model::txn::Change;
 use sim_model::wire::{FrameKind, Request, Tap};
@@ -187,7 +189,10 @@ impl<'t> Replies<'t> {
                 };
                 Rule::SessionOrder.checked();
                 if front.xid != *xid {
-                    let seen = format!("request {xid} before request {}", front.xid);
+                    let seen = format!(
+                        "request {xid} was answered; expected the reply to request {} first",
+                        front.xid
+                    );
                     return Err(self.violation(Rule::SessionOrder, seen));
                 }
                 past.remember(self.tap, *xid, *zxid);
@@ -302,8 +307,9 @@ impl<'t> Replies<'t> {
                 return Ok(());
             }
             let seen = format!(
-                "a read-only server answered {} with error {error}",
-                request.words()
+                "a read-only server answered {} with {}; expected NotReadOnly",
+                request.words(),
+                outcome(error)
             );
             return Err(self.violation(Rule::ReadOnlyMode, seen));
         }
@@ -321,10 +327,10 @@ impl<'t> Replies<'t> {
             return Ok(());
         }
         let seen = format!(
-            "{} answered error {error}, {} bytes, at {}",
-            waiting.request.words(),
-            body.len(),
-            zxid_name(stamp)
+            "{} at {} was answered with {}",
+            request.words(),
+            zxid_name(stamp),
+            reader.difference(request, error, body)
         );
         Err(self.violation(Rule::ReadResult, seen).at(stamp))
     }
@@ -395,7 +401,7 @@ impl<'t> Replies<'t> {
         Rule::WriteResult.checked();
         let described = || {
             format!(
-                "{} (request {} of session {session:#x}) was answered error {error} at {}",
+                "{} (request {} of session {session:#x}) at {} was answered with",
                 waiting.request.words(),
                 waiting.xid,
                 zxid_name(moment.zxid)
@@ -405,9 +411,11 @@ impl<'t> Replies<'t> {
             if error != 0 || matches!(waiting.request, Request::Multi(_)) {
                 return self.check_refusal(timeline, waiting, moment.zxid, error, body);
             }
-            return Err(self
-                .violation(Rule::WriteResult, described())
-                .at(moment.zxid));
+            let seen = format!(
+                "{} success; expected its own transaction at that zxid",
+                described()
+            );
+            return Err(self.violation(Rule::WriteResult, seen).at(moment.zxid));
         }
         let expected = moment
             .answer
@@ -416,7 +424,11 @@ impl<'t> Replies<'t> {
         if answer_matches(expected, waiting.request, error, body, Stamps::Compared) == Ok(true) {
             return Ok(());
         }
-        let seen = format!("{}, and had to be answered with {expected}", described());
+        let seen = format!(
+            "{} {}",
+            described(),
+            difference(expected, waiting.request, error, body)
+        );
         Err(self.violation(Rule::WriteResult, seen).at(moment.zxid))
     }
 
@@ -467,12 +479,23 @@ impl<'t> Replies<'t> {
                 }
             }
         }
-        let seen = format!(
-            "{} was answered error {error} at {}, which no state since {} answers",
-            waiting.request.words(),
-            zxid_name(stamp),
-            zxid_name(floor)
-        );
+        let mut writer = Writer::new(session, waiting.caller, stamp + 1, 0);
+        writer.is_local = timeline.locality == Locality::Local;
+        let (change, answer) = timeline.last.expect_at(stamp, writer, waiting.request);
+        let is_refused = matches!(change, Change::Error(_));
+        let expected = if is_refused { answer } else { Answer::Void };
+        let (request, at, since) = (waiting.request.words(), zxid_name(stamp), zxid_name(floor));
+        let seen = if floor > stamp {
+            format!(
+                "{request} was answered with {} at {at}; expected the state at {since} or later",
+                outcome(failure)
+            )
+        } else {
+            let difference = difference(&expected, waiting.request, error, body);
+            format!(
+                "{request} at {at} was answered with {difference} (no state since {since} gives that reply)"
+            )
+        };
         Err(self.violation(Rule::WriteResult, seen).at(stamp))
     }
 

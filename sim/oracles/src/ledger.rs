@@ -137,7 +137,10 @@ impl Ledger {
             Some(index) => index + 1,
             None if zxid == Zxid::ZERO => 0,
             None => {
-                let what = format!("restored {zxid:?}, which is not committed");
+                let what = format!(
+                    "restored {zxid:?}; expected a committed zxid, and the last is {:?}",
+                    self.last()
+                );
                 return Err(Rule::CommittedSnapshot
                     .violated_by(server, &what)
                     .at(zxid.0));

@@ -63,7 +63,7 @@ impl DataLimits {
             return Ok(());
         }
         let seen = format!(
-            "{} grows the data to {used} bytes of {}",
+            "{} grows the data to {used} bytes; the limit is {}",
             zxid_name(zxid),
             self.largest
         );

@@ -87,7 +87,7 @@ impl QuotaNotices {
         let Some(report) = unexplained.first() else {
             return Ok(());
         };
-        let what = format!("reports {:?}, which no write has caused", report.excess);
+        let what = format!("reports {}, which no write has caused", report.excess);
         let violation = Rule::QuotaNotice.violated_by(report.server, &what);
         Err(violation.at(*report.causes.end()))
     }
@@ -122,7 +122,7 @@ impl QuotaNotices {
             return Ok(());
         }
         let seen = format!(
-            "{} causes {excess:?}, and its leader reports nothing",
+            "{} causes {excess}, and its leader reports nothing",
             zxid_name(zxid)
         );
         Err(Rule::QuotaNotice.violated(seen).at(zxid))

@@ -1,5 +1,6 @@
 //! Computes the correct reply to a read from the model's tree at the zxid in the reply's header.
 
+mod difference;
 mod lists;
 
 use crate::timeline::Timeline;
@@ -139,13 +140,7 @@ impl<'t> Reader<'t> {
                 Acl::read(bytes)?.entries() == node.acl.shown_to(self.caller)
                     && stat(bytes)? == node.stat()
             }
-            Query::Ephemerals { prefix } => {
-                let all = self.timeline.below("/", self.stamp);
-                let owned = all.filter(|(path, node)| {
-                    node.owner == self.session && path.starts_with(prefix.as_str())
-                });
-                is_same_set(bytes.words()?, owned.map(|(path, _)| path).collect())
-            }
+            Query::Ephemerals { prefix } => is_same_set(bytes.words()?, self.ephemerals(prefix)),
             Query::Descendants { path } => {
                 usize::try_from(bytes.int()?) == Ok(self.timeline.below(path, self.stamp).count())
             }
@@ -169,32 +164,42 @@ impl<'t> Reader<'t> {
         })
     }
 
+    fn ephemerals(&self, prefix: &str) -> Vec<&'t str> {
+        let all = self.timeline.below("/", self.stamp);
+        let owned =
+            all.filter(|(path, node)| node.owner == self.session && path.starts_with(prefix));
+        owned.map(|(path, _)| path).collect()
+    }
+
     fn many_are_right(&self, parts: &[Request], bytes: &mut Bytes<'_>) -> Result<bool, Malformed> {
         for part in parts {
-            let header = (bytes.int()?, bytes.byte()?, bytes.int()?);
-            let opcode = result_opcode(part);
-            let is_right = match self.outcome(part) {
-                Ok(()) => header == (opcode, 0, 0) && self.body_matches(part, bytes)?,
-                Err(code) if self.caller.knows_keeper => {
-                    let is_recursive = opcode == opcode::GET_CHILDREN && part.is_keeper_only();
-                    header
-                        == (
-                            if is_recursive {
-                                opcode::LIST_RECURSIVE
-                            } else {
-                                opcode
-                            },
-                            0,
-                            code,
-                        )
-                }
-                Err(code) => header == (-1, 0, code) && bytes.int()? == code,
-            };
-            if !is_right {
+            if !self.part_is_right(part, bytes)? {
                 return Ok(false);
             }
         }
         Ok(bytes.int()? == -1 && bytes.byte()? == 1)
+    }
+
+    fn part_is_right(&self, part: &Request, bytes: &mut Bytes<'_>) -> Result<bool, Malformed> {
+        let header = (bytes.int()?, bytes.byte()?, bytes.int()?);
+        let opcode = result_opcode(part);
+        Ok(match self.outcome(part) {
+            Ok(()) => header == (opcode, 0, 0) && self.body_matches(part, bytes)?,
+            Err(code) if self.caller.knows_keeper => {
+                let is_recursive = opcode == opcode::GET_CHILDREN && part.is_keeper_only();
+                header
+                    == (
+                        if is_recursive {
+                            opcode::LIST_RECURSIVE
+                        } else {
+                            opcode
+                        },
+                        0,
+                        code,
+                    )
+            }
+            Err(code) => header == (-1, 0, code) && bytes.int()? == code,
+        })
     }
 
     /// Until the log names members, each server shows those of its own config file.

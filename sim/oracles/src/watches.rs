@@ -10,6 +10,7 @@ use crate::timeline::Timeline;
 use crate::violation::Violation;
 use sim_model::acl::{Acl, Caller, perms};
 use sim_model::collections::SortedMap;
+use sim_model::describe::{outcome, watch_kind};
 use sim_model::model::{Effect, EffectKind, code, split};
 use sim_model::query::Query;
 use sim_model::wire::{FrameKind, Request, Tap};
@@ -84,7 +85,7 @@ pub(crate) fn check_no_leak(
         return Ok(());
     }
     let what =
-        format!("has {watches} watches of {watchers} connections, and {all} wait on {watching}");
+        format!("has {watches} watches of {watchers} connections; expected {all} of {watching}");
     Err(Rule::NoWatchLeak.violated_by(server, &what))
 }
 
@@ -198,7 +199,7 @@ impl<'t> Connection<'t> {
             self.register(request, zxid, error)?;
         }
         if let Some((kind, path)) = self.fired_on_restore.first() {
-            let seen = format!("event {kind} on {path} belongs to no setWatches");
+            let seen = format!("{} on {path} belongs to no setWatches", event_name(*kind));
             return Err(self.violation(Rule::NoSpuriousEvent, seen, zxid));
         }
         Ok(())
@@ -273,7 +274,10 @@ impl<'t> Connection<'t> {
         Rule::NoSpuriousEvent.checked();
         if error != expected {
             let seen = format!(
-                "a request for watches of kind {kind} on {path} got error {error} instead of {expected}"
+                "a request for {} watches on {path} was answered with {}; expected {}",
+                watch_kind(kind),
+                outcome(error),
+                outcome(expected)
             );
             return Err(self.violation(Rule::NoSpuriousEvent, seen, zxid));
         }

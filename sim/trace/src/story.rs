@@ -1,8 +1,7 @@
-//! Writes the story of a failed run: about a dozen lines with the violated rule and the events that
-//! led up to it.
+//! Writes the story of a failed run: the violated rule, and the events that led up to it.
 
 use crate::notes::{Note, Notes};
-use crate::trace::clock;
+use crate::trace::{Trace, clock};
 use sim_oracles::violation::Violation;
 use sim_script::names::zxid_name;
 use sim_script::options::{Options, Profile};
@@ -45,6 +44,14 @@ pub fn lines(
     }
     story.push(command(options));
     story
+}
+
+/// Replaces the notes in a story with the events that the violation depends on.
+pub fn explain(story: &mut Vec<String>, trace: &Trace, violation: &Violation) {
+    let command = story.pop();
+    story.retain(|line| line.starts_with(char::is_alphabetic));
+    story.extend(trace.highlights(violation));
+    story.extend(command);
 }
 
 /// The command that reproduces the run.

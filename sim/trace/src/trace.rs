@@ -6,6 +6,7 @@ mod cone;
 mod description;
 mod finish;
 mod frames;
+mod highlights;
 mod recorder;
 mod relevance;
 mod state;

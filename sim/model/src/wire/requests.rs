@@ -2,6 +2,7 @@
 
 use crate::acl::Acl;
 use crate::bytes::{Bytes, Malformed};
+use crate::describe::create_mode;
 use crate::keeper::KeeperWrite;
 use crate::login::Login;
 use crate::model::CONFIG;
@@ -159,7 +160,7 @@ impl Request {
     /// The kind of the request and its path, for a failure report.
     pub fn words(&self) -> String {
         match self {
-            Request::Create { path, flags, .. } => format!("create {path} flags {flags}"),
+            Request::Create { path, flags, .. } => format!("create {path}{}", create_mode(*flags)),
             Request::Delete { path, version } => format!("delete {path} version {version}"),
             Request::SetData { path, version, .. } => format!("setData {path} version {version}"),
             Request::Check { path, version } => format!("check {path} version {version}"),
@@ -188,7 +189,12 @@ impl Request {
                 }
             },
             Request::Query(query) => query.words(),
-            Request::Other(code) => format!("opcode {code}"),
+            Request::Other(opcode::CREATE_SESSION) => "createSession".to_owned(),
+            Request::Other(opcode::RECONFIG) => "reconfig".to_owned(),
+            Request::Other(opcode::CHECK_WATCHES) => "checkWatches".to_owned(),
+            Request::Other(opcode::REMOVE_WATCHES) => "removeWatches".to_owned(),
+            Request::Other(opcode::DELETE_CONTAINER) => "deleteContainer".to_owned(),
+            Request::Other(code) => format!("an unsupported request (opcode {code})"),
         }
     }
 }

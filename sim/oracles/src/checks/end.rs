@@ -16,11 +16,12 @@ use crate::{history, memory, sessions, watches};
 use sim_core::internal::Micros;
 use sim_model::acl::Id;
 use sim_model::collections::SortedMap;
-use sim_model::model::{CONFIG, QUOTAS};
+use sim_model::describe::{contrast, excerpt};
+use sim_model::model::{CONFIG, Node, QUOTAS};
 use sim_model::txn::Change;
-use sim_model::wire::Tap;
-use sim_script::names::server_name;
-use zk_types::{ErrorCode, Identity, Zxid};
+use sim_model::wire::{Tap, WireStat};
+use sim_script::names::{server_name, zxid_name};
+use zk_types::{ErrorCode, Identity, Stat, Zxid};
 
 /// The clients' side of a finished run.
 pub struct RunEnd<'r, C> {
@@ -218,14 +219,20 @@ fn check_final_tree(
     let tree = observed.tree;
     let violation = |seen: String| Err(Rule::FinalTree.violated_by(server, &seen));
     let model = &timeline.last;
-    if tree.node_count() != model.count() {
-        let seen = format!("has {} nodes of {}", tree.node_count(), model.count());
-        return violation(seen);
-    }
     let superuser = [Identity {
         scheme: "super".to_owned(),
         id: String::new(),
     }];
+    if tree.node_count() > model.count() {
+        let extra = model.nodes().into_iter().find_map(|(parent, _)| {
+            let (children, _) = tree.children(parent, &superuser).ok()?;
+            let mut paths = children.map(|name| format!("{}/{name}", parent.trim_end_matches('/')));
+            paths.find(|path| model.node(path).is_none())
+        });
+        if let Some(path) = extra {
+            return Err(extra_node(server, &path, timeline));
+        }
+    }
     for (path, node) in model
         .nodes()
         .into_iter()
@@ -236,26 +243,30 @@ fn check_final_tree(
             .then(|| model.usage_node(path, u64::MAX))
             .flatten();
         let node = usage.as_ref().unwrap_or(node);
-        let matches_model = match tree.get_data(path, &superuser) {
-            Ok((data, stat)) => {
-                let stat_is_right = (stat.czxid.0, stat.mzxid.0, stat.pzxid.0)
-                    == (node.czxid, node.mzxid, node.pzxid)
-                    && (stat.ctime.0, stat.mtime.0) == (node.ctime, node.mtime)
-                    && (stat.version, stat.aversion) == (node.version, node.aversion)
-                    && stat.ephemeral_owner.0 == node.owner
-                    && stat.cversion == node.stat().cversion;
-                let acl = tree.acl_of(path).into_iter().flat_map(|acl| acl.iter());
-                let acl = acl.map(|entry| (entry.perms.0, Id::new(&entry.scheme, &entry.id)));
-                stat_is_right
-                    && acl.eq(node.acl.entries().iter().cloned())
-                    && data.map(|data| &**data) == node.data.as_deref()
+        let (data, stat) = match tree.get_data(path, &superuser) {
+            Ok((data, stat)) => (data.map(|data| &**data), wire_stat(&stat, node)),
+            Err(ErrorCode::NoNode) => {
+                return violation(format!("lacks {path}, which the model has"));
             }
-            Err(ErrorCode::NoNode) => false,
-            Err(error) => return violation(format!("answers {error} for {path}")),
+            Err(error) => return violation(format!("cannot read {path}: {error}")),
         };
-        if !matches_model {
-            return violation(format!("differs from the model at {path}"));
+        if stat != node.stat() || data != node.data.as_deref() {
+            let seen = [vec![excerpt(data)], stat.facts()].concat();
+            let expected = [vec![excerpt(node.data.as_deref())], node.stat().facts()].concat();
+            return violation(format!("has {path} with {}", contrast(seen, expected)));
         }
+        let acl = tree.acl_of(path).into_iter().flat_map(|acl| acl.iter());
+        let acl = acl.map(|entry| (entry.perms.0, Id::new(&entry.scheme, &entry.id)));
+        if !acl.eq(node.acl.entries().iter().cloned()) {
+            return violation(format!("has another ACL on {path}; expected {}", node.acl));
+        }
+    }
+    if tree.node_count() != model.count() {
+        return violation(format!(
+            "counts {} znodes; expected {}",
+            tree.node_count(),
+            model.count()
+        ));
     }
     if timeline.data_limits.is_some() {
         let paths = model.nodes().into_iter().map(|(path, _)| path);
@@ -263,12 +274,46 @@ fn check_final_tree(
         let lengths = self_written.filter_map(|path| Some(tree.stat(path)?.data_length as usize));
         let bytes = memory::bytes_at(model, u64::MAX) + lengths.sum::<usize>();
         if tree.memory_bytes() != bytes as u64 {
-            return violation(format!("counts {} bytes of {bytes}", tree.memory_bytes()));
+            return violation(format!(
+                "counts {} bytes; expected {bytes}",
+                tree.memory_bytes()
+            ));
         }
     }
     let open = observed.session_count;
     if open != model.sessions.len() {
-        return violation(format!("has {open} sessions of {}", model.sessions.len()));
+        return violation(format!(
+            "has {open} sessions; expected {}",
+            model.sessions.len()
+        ));
     }
     Ok(())
+}
+
+/// The server has a znode that the model lacks.
+fn extra_node(server: usize, path: &str, timeline: &Timeline) -> Violation {
+    let deleted = timeline.last.changes_of(path).last();
+    let deletion = deleted.and_then(|zxid| timeline.moments[timeline.find(*zxid)?].entry.as_ref());
+    let Some(entry) = deletion else {
+        return Rule::FinalTree.violated_by(server, &format!("has {path}, which nobody created"));
+    };
+    let (zxid, change) = (zxid_name(entry.zxid), &entry.change);
+    let what = format!("still has {path}; expected it to be gone since {zxid} ({change})");
+    Rule::FinalTree.violated_by(server, &what).at(entry.zxid)
+}
+
+/// A server's stat in the model's form. The sizes follow from the data and the other znodes.
+fn wire_stat(stat: &Stat, node: &Node) -> WireStat {
+    WireStat {
+        czxid: stat.czxid.0,
+        mzxid: stat.mzxid.0,
+        pzxid: stat.pzxid.0,
+        ctime: stat.ctime.0,
+        mtime: stat.mtime.0,
+        version: stat.version,
+        cversion: stat.cversion,
+        aversion: stat.aversion,
+        owner: stat.ephemeral_owner.0,
+        ..node.stat()
+    }
 }

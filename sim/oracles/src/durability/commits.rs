@@ -220,8 +220,10 @@ impl Durability {
             rule.excused("because a damaged disk may have lost the record after acknowledging it");
             return Ok(());
         }
+        let voters: Vec<String> = rules.iter().map(|rule| names(rule.voters)).collect();
+        let voters = voters.join("] and of [");
         let seen = format!(
-            "{} is committed, and durable only on [{}]",
+            "{} is committed, and durable only on [{}]; expected a quorum of [{voters}]",
             zxid_name(point.0),
             names(holders)
         );

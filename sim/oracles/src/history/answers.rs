@@ -3,6 +3,7 @@
 use crate::reads::{announcement, reads_top, top_is_right};
 use sim_model::acl::{Caller, perms};
 use sim_model::bytes::{Bytes, Malformed};
+use sim_model::describe::contrast;
 use sim_model::model::{Answer, Node};
 use sim_model::wire::{Request, WireStat, opcode, stat};
 
@@ -55,6 +56,36 @@ pub(super) fn answer_matches(
     }
 }
 
+/// What the wrong reply to a write has, and what was expected.
+pub(super) fn difference(expected: &Answer, request: &Request, error: i32, body: &[u8]) -> String {
+    let seen = match error {
+        0 => decode(request, &mut Bytes(body)),
+        code => Ok(Answer::Error(code)),
+    };
+    let malformed = |_| vec![format!("{} malformed bytes", body.len())];
+    let seen = seen.map_or_else(malformed, |answer| answer.facts());
+    contrast(seen, expected.facts())
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "other writes show nothing")]
+fn decode(request: &Request, bytes: &mut Bytes<'_>) -> Result<Answer, Malformed> {
+    Ok(match request {
+        Request::Create { with_stat, .. } => Answer::Created {
+            path: bytes.text()?,
+            stat: with_stat.then(|| stat(bytes)).transpose()?,
+        },
+        Request::SetData { .. } | Request::SetAcl { .. } => Answer::Stat(stat(bytes)?),
+        Request::Multi(parts) => {
+            let result = |part| match (bytes.int()?, bytes.byte()?, bytes.int()?) {
+                (-1, ..) => bytes.int().map(Err),
+                _ => decode(part, bytes).map(Ok),
+            };
+            Answer::Multi(parts.iter().map(result).collect::<Result<_, _>>()?)
+        }
+        _ => Answer::Void,
+    })
+}
+
 fn one_matches(
     expected: &Answer,
     bytes: &mut Bytes<'_>,
@@ -104,6 +135,11 @@ pub(crate) fn failure(request: &Request, error: i32, body: &[u8]) -> i32 {
     if error != 0 || !matches!(request, Request::Multi(_)) {
         return error;
     }
+    multi_failure(body)
+}
+
+/// The error of the first failed part in the reply to a multi; 0 for a success.
+pub fn multi_failure(body: &[u8]) -> i32 {
     let mut bytes = Bytes(body);
     while let (Ok(-1), Ok(0), Ok(error), Ok(_)) =
         (bytes.int(), bytes.byte(), bytes.int(), bytes.int())

@@ -8,6 +8,7 @@ use crate::timeline::Timeline;
 use crate::violation::Violation;
 use sim_model::collections;
 use sim_model::collections::{SortedMap, SortedSet};
+use sim_model::describe::outcome;
 use sim_model::model::code;
 use sim_model::txn::Change;
 use sim_model::wire::{FrameKind, Request, Tap};
@@ -139,7 +140,10 @@ pub(super) fn failed_writes_change_nothing(
             && !closes_session
         {
             let (request, zxid) = (request.words(), zxid_name(entry.zxid));
-            let seen = format!("{request} failed with error {error}, and took effect at {zxid}");
+            let seen = format!(
+                "{request} failed with {}, and took effect at {zxid}",
+                outcome(*error)
+            );
             let violation = Rule::FailedWrite.violated(seen).client(tap.client);
             return Err(violation.server(tap.server).at(entry.zxid));
         }

@@ -52,7 +52,7 @@ impl Links {
         let has_quorum = quorums.known_in_step(self.server).any(suffices);
         self.require(Rule::CommitQuorum, has_quorum, || {
             format!(
-                "commits {} with countable acknowledgements from [{}]",
+                "commits {} with countable acknowledgements from [{}]; expected a quorum",
                 zxid_name(zxid),
                 names(acked)
             )
@@ -76,7 +76,8 @@ impl Links {
             self.with_learners(|link| link.may_count() && link.answered_ping.round > sync.round);
         let is_confirmed = !self.has_led_in_step() || quorums.was_quorum(self.server, confirmed);
         self.require(Rule::SyncQuorum, is_confirmed && link.committed >= sync.zxid, || {
-            format!("answers a SYNC that {} sent after {}, at commit point {} and confirmed by [{}]",
+            let expected = if is_confirmed { "a later commit point" } else { "a quorum" };
+            format!("answers a SYNC that {} sent after {}, at commit point {} and confirmed by [{}]; expected {expected}",
                 link.name(), zxid_name(sync.zxid), zxid_name(link.committed), names(confirmed))
         })
     }
@@ -98,7 +99,7 @@ impl Links {
 
     /// Marks the amnesiacs for which a record that is newer than their FOLLOWERINFO has been
     /// acknowledged by voters that meet every quorum (ADR 0005). One can be a witness for the next.
-    pub(super) fn find_witnesses(&mut self, quorums: &QuorumModel) {
+    pub(crate) fn find_witnesses(&mut self, quorums: &QuorumModel) {
         while let Some(index) = self.links.iter().position(|link| {
             let has_record = |it: &Link| it.may_count() && it.acked > link.last_before_info;
             link.is_learner

@@ -58,7 +58,7 @@ impl<'t> Reader<'t> {
             && bytes.long()?.cast_unsigned() == next)
     }
 
-    fn listed(&self, list: &'t List) -> impl Iterator<Item = (&'t str, &'t Node)> {
+    pub(super) fn listed(&self, list: &'t List) -> impl Iterator<Item = (&'t str, &'t Node)> {
         let children = self.timeline.children(&list.path, self.stamp);
         children.filter(|(_, child)| list.filter == 0 || (list.filter == 2) == (child.owner != 0))
     }

@@ -205,7 +205,9 @@ impl Connection {
                     ..
                 }),
             ) => format!(
-                "has not answered request {xid} (opcode {opcode}) that arrived at {} ms",
+                "has not answered request {xid} ({}) that arrived at {} ms",
+                zk_proto::OpCode::from_code(*opcode)
+                    .map_or("unsupported".to_owned(), |name| format!("{name:?}")),
                 arrived / 1_000
             ),
             (None, None) if self.is_paused => "has not resumed reading".to_owned(),

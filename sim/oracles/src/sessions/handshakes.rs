@@ -96,9 +96,11 @@ pub(crate) fn check_grants(
             (_, None) => bounds_ms.contains(&timeout_ms),
         };
         if !is_right {
+            let created = created_ms.get(&session).filter(|_| handshake.session != 0);
             let seen = format!(
-                "{name} granted {timeout_ms} ms to a client that asked for {}",
-                handshake.requested_ms
+                "{name} granted {timeout_ms} ms to a client that asked for {} ms; expected {} ms",
+                handshake.requested_ms,
+                created.unwrap_or(&expected_ms)
             );
             return handshake.violation(Rule::SessionTimeout, seen);
         }

@@ -119,7 +119,7 @@ impl Connection<'_> {
         let list =
             |events: &[ExpectedEvent]| events.iter().map(words).collect::<Vec<_>>().join(", ");
         let seen = format!(
-            "setWatches since {} replayed [{}] of [{}]",
+            "setWatches since {} replayed [{}]; expected [{}]",
             zxid_name(set.relative),
             list(&replayed),
             list(&missed)

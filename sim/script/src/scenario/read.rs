@@ -68,10 +68,21 @@ impl Scenario {
         };
         scenario.script.knobs.has_scripted_faults = true;
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+        // A later line may make room again, so only the final number counts.
+        let mut too_many_since = None;
         for (number, line) in (1..).zip(text.lines()) {
             scenario
                 .read_line(number, line.trim())
                 .map_err(|SyntaxError(what)| ReadError { line: number, what })?;
+            let Settings {
+                servers, clients, ..
+            } = scenario.script.knobs;
+            let are_too_many = servers.saturating_add(clients) > MACHINES_MAX;
+            too_many_since = are_too_many.then(|| too_many_since.unwrap_or(number));
+        }
+        if let Some(line) = too_many_since {
+            let what = format!("a scenario has at most {MACHINES_MAX} servers and clients");
+            return Err(ReadError { line, what });
         }
         if text.lines().all(|line| without_comment(line).is_empty()) {
             return Err(ReadError {

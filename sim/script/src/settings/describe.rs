@@ -17,6 +17,8 @@ impl Settings {
             _ if self.neighbours => "a second ensemble".to_owned(),
             _ if self.crowd.is_some() => "overloads".to_owned(),
             _ if self.degraded.is_some() => "faults that do not heal".to_owned(),
+            0 if self.adversary.is_some() => "an adversary".to_owned(),
+            0 if self.has_scripted_faults => "scripted actions".to_owned(),
             0 => "no faults".to_owned(),
             kinds => format!("{} of fault", count(kinds, "kind")),
         });

@@ -43,9 +43,13 @@ pub(crate) fn in_parallel<T: Send + 'static>(
 
 /// Runs one seed. A panic that the simulator let through is its own fault, not a server's.
 pub(crate) fn attempt(options: &Options, mode: Mode) -> Report {
-    let run = || match mode {
-        Mode::Once => sim::run(options),
-        Mode::Twice => sim::run_twice(options),
+    let run = || {
+        let mut report = match mode {
+            Mode::Once => sim::run(options),
+            Mode::Twice => sim::run_twice(options),
+        };
+        explain(&mut report);
+        report
     };
     std::panic::catch_unwind(run).unwrap_or_else(|panic| {
         let what = panic
@@ -55,6 +59,12 @@ pub(crate) fn attempt(options: &Options, mode: Mode) -> Report {
             .unwrap_or("no message");
         Report::of_harness(options, what)
     })
+}
+
+/// Repeats a seed that failed, for a better story.
+pub(crate) fn explain(report: &mut Report) {
+    let options = report.options();
+    report.explain_with(|trace| sim::run(&Options { trace, ..options }));
 }
 
 #[derive(Serialize)]

@@ -72,33 +72,47 @@ fn run_and_print(scenario: &Scenario, play: &Play<'_>) -> Result<Verdict, String
     if outcome.surprise.is_some() && !outcome.report.failed() {
         outcome.report.verdict = Verdict::Harness;
     }
+    let mutant = play.mutant.map(|name| format!(" --mutant {name}"));
+    let command = format!(
+        "cargo xtask simulate --scenario {}{}",
+        quoted(&name),
+        mutant.unwrap_or_default()
+    );
+    outcome
+        .report
+        .explain_with(|trace| sim::trace_scenario(scenario, trace).report);
+    if let Some(last) = outcome.report.story.last_mut() {
+        last.clone_from(&command);
+    }
     if play.is_json {
         println!("{}", as_json(&name, &outcome, cpu_ms() - before));
     } else {
         print_transcript(&name, &outcome);
     }
-    let mutant = play.mutant.map(|name| format!(" --mutant {name}"));
-    let command = format!(
-        "cargo xtask simulate --scenario {name}{}",
-        mutant.unwrap_or_default()
-    );
     if !play.views.is_empty() {
         let traced = sim::trace_scenario(scenario, Tracing::Full);
         let mut trace = traced.report.trace.ok_or("the run cannot be recorded")?;
         trace.header.command.clone_from(&command);
+        trace.header.story.clone_from(&outcome.report.story);
         diagrams::show(&trace, play.views).map_err(|error| error.to_string())?;
     }
     if outcome.surprise.is_none() {
         return Ok(Verdict::Pass);
     }
     if !play.is_json {
-        // The story's notes are already in the transcript.
-        let mut story = outcome.report.story;
-        story.retain(|line| line.starts_with(char::is_alphabetic));
-        print!("{}", failure::details(&story));
+        print!("{}", failure::details(&outcome.report.story));
         println!("{command}");
     }
     Ok(outcome.report.verdict)
+}
+
+/// A path as one word for a shell.
+fn quoted(path: &str) -> String {
+    let is_plain = |letter: char| letter.is_alphanumeric() || "/._-".contains(letter);
+    if path.chars().all(is_plain) {
+        return path.to_owned();
+    }
+    format!("'{}'", path.replace('\'', r"'\''"))
 }
 
 fn print_transcript(name: &str, outcome: &Outcome) {
@@ -146,12 +160,16 @@ fn shrink_and_print(shrinking: &ShrinkOptions) -> Result<ExitCode, String> {
     if shrunk.is_none() && sim::run(&options).failed() {
         return Err("the seed fails, but its requests and faults pass as a scenario; examine it with `simulate replay`".to_owned());
     }
-    let Some(shrunk) = shrunk else {
+    let Some(mut shrunk) = shrunk else {
         let seed = options.seed;
         return Ok(usage_error(format!(
             "seed {seed} does not fail, so there is nothing to reduce"
         )));
     };
+    sim::activate(shrinking.mutant.as_deref().unwrap_or_default());
+    shrunk
+        .report
+        .explain_with(|trace| sim::run_script(&shrunk.script, trace));
     println!("{}", failure::rule(&shrunk.report));
     println!("{}", failure::details(&shrunk.report.story));
     let mut scenario = shrunk.scenario(options.seed);

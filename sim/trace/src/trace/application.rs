@@ -1,9 +1,10 @@
 //! Decodes the APP messages between servers, such as forwarded requests and their answers. Source:
 //! `docs/formats/peer-wire.md`.
 
-use super::description::{Description, describe_request, error_name};
+use super::description::{Description, describe_request};
 use sim_model::bytes::{Bytes, Malformed};
 use sim_model::collections::SortedMap;
+use sim_model::describe;
 use sim_model::wire::request;
 use sim_script::names::zxid_name;
 
@@ -84,7 +85,7 @@ impl Application {
         }
         let tag = bytes.number()?;
         let outcome = match (index, bytes.number()?) {
-            (0, 0) => error_name(int(bytes)?),
+            (0, 0) => describe::outcome(int(bytes)?),
             (0, _) => "failed".to_owned(),
             (1, 0) => "valid".to_owned(),
             (1, _) => "expired".to_owned(),

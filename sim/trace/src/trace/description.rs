@@ -1,7 +1,6 @@
 //! What a trace says about one message, and the words for a client's request.
 
 use sim_model::wire::Request;
-use zk_types::ErrorCode;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Description {
@@ -41,23 +40,13 @@ pub(super) fn describe_request(xid: i32, request: &Request) -> Description {
     let words = match request {
         Request::Ping => return Description::of("ping"),
         Request::Other(-10) => return Description::of("createSession"),
-        Request::Other(16) => "reconfig".to_owned(),
-        Request::Other(17) => "checkWatches".to_owned(),
-        Request::Other(18) => "removeWatches".to_owned(),
-        // The defaults would only lengthen the label.
-        request => request
-            .words()
-            .replace(" flags 0", "")
-            .replace(" version -1", ""),
+        // The default would only lengthen the label.
+        request => request.words().replace(" version -1", ""),
     };
     Description {
         path: path_of(request),
         ..Description::of(format!("{words} #{xid}"))
     }
-}
-
-pub(super) fn error_name(code: i32) -> String {
-    ErrorCode::from_code(code).map_or_else(|| format!("error {code}"), |error| format!("{error:?}"))
 }
 
 fn path_of(request: &Request) -> Option<String> {

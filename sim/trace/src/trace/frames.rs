@@ -1,11 +1,13 @@
 //! Decodes protocol frames into the short descriptions that a trace shows, such as `commit 1.2`.
 
 use super::application::Application;
-use super::description::{Description, describe_request, error_name};
+use super::description::{Description, describe_request};
 use sim_model::bytes::{Bytes, Malformed};
 use sim_model::collections::SortedMap;
+use sim_model::describe;
 use sim_model::peer_frames::{PeerMessage, PeerState, Reader};
 use sim_model::wire::{FrameKind, Tap};
+use sim_oracles::history::multi_failure;
 use sim_script::names::zxid_name;
 
 /// The meaning of a complete frame between servers.
@@ -189,17 +191,27 @@ fn describe_client_frame(
         }
         FrameKind::Reply { xid: -2, .. } => Description::of("pong".to_owned()),
         FrameKind::Reply {
-            xid, zxid, error, ..
+            xid,
+            zxid,
+            error,
+            body,
         } => {
             let zxid = zxid.cast_unsigned();
-            let outcome = match error {
-                0 => "ok".to_owned(),
-                code => error_name(*code),
-            };
             // The entry stays, because requests such as `addauth` share one xid.
             let request = requests.get(xid).cloned();
             let request =
                 request.unwrap_or_else(|| Description::of(format!("unknown request #{xid}")));
+            // The header of a failed multi has no error.
+            let is_multi = *error == 0 && request.words.starts_with("multi [");
+            let error = if is_multi {
+                multi_failure(body)
+            } else {
+                *error
+            };
+            let outcome = match error {
+                0 => "ok".to_owned(),
+                code => describe::outcome(code),
+            };
             request
                 .answered(&format!("{outcome} at {}", zxid_name(zxid)))
                 .at(zxid)

@@ -169,7 +169,7 @@ impl Trace {
     }
 
     /// Whether the event is a fault of a server, or a change of its role.
-    fn changes(&self, event: &TraceEvent, server: LaneId) -> bool {
+    pub(super) fn changes(&self, event: &TraceEvent, server: LaneId) -> bool {
         if event.kind == Kind::Fault {
             // A crash has an event of its own.
             return !event.words.starts_with("crash ")

@@ -69,7 +69,9 @@ pub(super) fn run(mutant: &str, options: &Options) -> ExitCode {
         if !is_reached && options.near.as_deref() != Some(mutant) {
             println!("{}", crate::mutant::unreached(mutant));
         }
-        for kill in &kills {
+        sim::activate(mutant);
+        for kill in &mut kills {
+            crate::reports::explain(kill);
             println!("\n{}", failure::rule(kill));
             print!("{}", failure::details(&kill.story));
             println!("{}", command(kill));
