@@ -5,11 +5,15 @@
 //! the lessor's [`ActivityTable`]. [`Member`] combines the three, for a service with fixed voters.
 
 mod activity;
+#[doc(hidden)]
+pub mod journal;
 mod latency;
 mod lessee;
 mod lessor;
 mod member;
 
+#[doc(hidden)]
+pub use self::activity::Activity;
 pub use self::activity::ActivityTable;
 pub use self::lessee::{Lease, Report};
 pub use self::lessor::Lessor;

@@ -398,6 +398,7 @@ impl Host {
         cx.oracles
             .check_verdict(self.index, &zab, is_whole, has_read_failed)?;
         replica.hooks().record_applied();
+        replica.hooks().record_lease_steps();
         self.charged_work = replica.work();
         self.replica = Some(replica);
         cx.net.up(self.index, self.process);

@@ -24,6 +24,7 @@ use self::snapshots::SnapshotsTaken;
 use crate::durability::{Commit, Durability};
 use crate::election::Votes;
 use crate::leader_confirmation::Confirmations;
+use crate::leases::Leases;
 use crate::ledger::Ledger;
 use crate::links::Links;
 use crate::load::Load;
@@ -56,6 +57,7 @@ pub struct Oracles {
     /// By server, from its first start on.
     links: Vec<Option<Links>>,
     confirmations: Confirmations,
+    leases: Leases,
     /// Epochs that had to end: their counter ran out, a restore ended them, or one of their servers
     /// diverged.
     expired_epochs: SortedSet<u32>,
@@ -98,6 +100,7 @@ impl Oracles {
             peers: Peers::default(),
             links: vec![None; servers],
             confirmations: Confirmations::default(),
+            leases: Leases::default(),
             expired_epochs: SortedSet::new(),
             snapshots_taken: vec![SnapshotsTaken::default(); servers],
             was_out_of_space: vec![false; servers],

@@ -11,6 +11,7 @@ mod election;
 mod failover;
 pub mod history;
 mod leader_confirmation;
+mod leases;
 pub mod ledger;
 mod links;
 pub mod liveness;

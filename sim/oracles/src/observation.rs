@@ -5,11 +5,13 @@ use crate::clients::Watches;
 use crate::ledger::State;
 use crate::violation::Violation;
 use server_metrics::status::EnsembleView;
+use session::Expiry;
+use session::lease::{ActivityTable, Lease};
 use sim_core::internal::{ConnNumber, Micros, Port, Side, SimDisk};
 use wal::File;
 use zab_core::io::Note;
 use zab_core::{Role, Summary};
-use zk_types::{Membership, ServerId, SnapshotId, Zxid};
+use zk_types::{Instant, Membership, ServerId, SessionId, SnapshotId, Zxid};
 use znode_tree::{QuotaPassed, Tree};
 
 /// A machine with a disk, on which a server may be running.
@@ -53,6 +55,17 @@ pub struct Observation<'s> {
     /// Whether `tree` was dropped to make room for a snapshot. `state` still describes it.
     pub is_loading: bool,
     pub is_migrating: bool,
+}
+
+/// A server's part in the session lease. Times are on its own clock.
+pub struct LeaseState<'s> {
+    pub now: Instant,
+    pub lease: &'s Lease,
+    /// Its sessions, their timeouts in milliseconds, and until when it may answer them.
+    pub ends: &'s mut dyn Iterator<Item = (SessionId, i32, Instant)>,
+    pub copy: &'s ActivityTable,
+    /// A leader's own table and deadlines.
+    pub term: Option<(&'s ActivityTable, &'s Expiry)>,
 }
 
 /// The configured limits of one process. Times are on its own clock.

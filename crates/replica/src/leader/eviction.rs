@@ -10,6 +10,7 @@ use crate::messages::{ForwardedRequest, evicted_by};
 use crate::notice::Notice;
 use crate::rules::LocalSessions;
 use session::Liveness;
+use session::lease::journal::LeaderStep;
 use zk_types::{ErrorCode, Op, SessionId, TxnHeader};
 use znode_tree::{Refusal, Requester};
 
@@ -66,6 +67,7 @@ impl Leader {
     }
 
     fn evict(&mut self, origin: Origin, session: SessionId, context: &Context<'_>) {
+        self.journal.lead(|| LeaderStep::Closing(session));
         let term = self.term();
         if !term.lessor.mark_closing(session) {
             term.evicted.truncate(EVICTED_MAX - 1);

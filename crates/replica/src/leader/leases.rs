@@ -8,9 +8,11 @@ use crate::envelope::Origin;
 use crate::messages::FromLeader;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use session::Expiry;
+use session::lease::journal::{LeaderStep, Step};
 use session::lease::{ActivityTable, Lessor};
 use zab_core::{LinkId, Quorum, ServerSet, Zab};
-use zk_types::{Instant, ServerId};
+use zk_types::{Instant, ServerId, mutant};
 
 #[derive(Clone, Default)]
 pub(super) struct Rounds {
@@ -33,6 +35,24 @@ impl Leader {
         &mut self.last_activity
     }
 
+    pub(crate) fn drop_activity(&mut self) {
+        self.last_activity = ActivityTable::default();
+        self.journal.add(|| Step::TableDropped);
+    }
+
+    /// A standalone server has no lease.
+    pub(crate) fn record_lease_steps(&mut self) {
+        self.journal.0 = self.has_peers.then(Vec::new);
+    }
+
+    pub(crate) fn tables(&self) -> (&ActivityTable, Option<(&ActivityTable, &Expiry)>) {
+        let lessor = self.term.as_ref().map(|term| &term.lessor);
+        (
+            &self.last_activity,
+            lessor.map(|it| (it.table(), it.expiry())),
+        )
+    }
+
     #[inline]
     pub(crate) fn has_renewals(&self) -> bool {
         let lessor = self.term.as_ref().map(|term| &term.lessor);
@@ -47,10 +67,15 @@ impl Leader {
         };
         let (lessor, rounds, voters) = (&mut term.lessor, &mut term.rounds, zab.quorum().voters());
         for (server, table) in rounds.tables.drain(..) {
+            let mut is_quorum = false;
+            let copy = self.journal.0.is_some().then(|| table.clone());
             lessor.on_table(server, table, |senders| {
                 let senders = senders.iter().copied().filter(|id| voters.contains(*id));
-                zab.quorum().is_quorum(senders.collect())
+                is_quorum = zab.quorum().is_quorum(senders.collect());
+                is_quorum
             });
+            self.journal
+                .lead(|| LeaderStep::Table(server, copy.unwrap_or_default(), is_quorum));
         }
         let mut learners = zab.synced_learners(0);
         let has_table = |link| first_ping(&rounds.links, link).is_some();
@@ -60,6 +85,8 @@ impl Leader {
             return;
         }
         let (changes, ping) = (lessor.begin_round(now), zab.next_ping_round());
+        self.journal
+            .lead(|| LeaderStep::RoundBegan(changes.clone()));
         let informed = core::mem::take(&mut rounds.links);
         for learner in learners {
             let message = if !voters.contains(learner.server) {
@@ -86,6 +113,10 @@ impl Leader {
             return;
         };
         while let Some(&ping) = term.rounds.pings.front() {
+            mutant!(
+                "round-ends-on-an-earlier-pong",
+                ping = ping.saturating_sub(1)
+            );
             let learners = zab.synced_learners(ping).into_iter();
             // A link that is newer than the round gets its changes only with the table. An earlier
             // pong would confirm reports that the next leader's quorum may not know of.
@@ -102,7 +133,11 @@ impl Leader {
             }
             term.rounds.pings.pop_front();
             let terms = Some(term.lessor.terms());
-            for Origin { server, tag } in term.lessor.end_round(now) {
+            let reports = term.lessor.end_round(now);
+            let tags = reports.iter().map(|it| (it.server, it.tag.0));
+            self.journal
+                .lead(|| LeaderStep::RoundEnded(tags.collect(), terms));
+            for Origin { server, tag } in reports {
                 let renewed = FromLeader::Renewed { tag, terms };
                 self.effects.push_back(Effect::Send(server, renewed));
             }

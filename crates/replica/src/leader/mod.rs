@@ -27,6 +27,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use leases::Rounds;
 use reaper::Reaper;
+use session::lease::journal::{Journal, LeaderStep, Step};
 use session::lease::{ActivityTable, Lessor};
 use session::{Owners, Sessions};
 use zk_types::{
@@ -48,6 +49,7 @@ pub(crate) struct Leader {
     has_peers: bool,
     legacy_error_codes: bool,
     last_activity: ActivityTable,
+    pub(crate) journal: Journal,
     counts: LeaderCounts,
     effects: VecDeque<Effect>,
 }
@@ -121,6 +123,7 @@ impl Leader {
             has_peers,
             legacy_error_codes: settings.legacy_error_codes,
             last_activity: ActivityTable::default(),
+            journal: Journal::default(),
             counts: LeaderCounts::default(),
             effects: VecDeque::new(),
         }
@@ -145,6 +148,8 @@ impl Leader {
         logged_since: Option<Epoch>,
     ) {
         let tick = self.config.tick;
+        self.journal
+            .add(|| Step::TermBegan(epoch, sessions.iter().collect()));
         let lessor = match self.has_peers {
             true => Lessor::new(epoch, tick, sessions, now),
             false => Lessor::standalone(epoch, tick, sessions, &self.last_activity, now),
@@ -185,6 +190,7 @@ impl Leader {
         if !self.has_peers && term.expire_from <= now {
             term.lessor.note_quorum(now);
         }
+        self.journal.add(|| Step::TermEnded);
         if let Some(table) = term.lessor.into_table() {
             self.last_activity.replace(table);
         }
@@ -224,6 +230,7 @@ impl Leader {
                 term.lessor.note_quorum(now);
             }
             let expired = term.lessor.expire(now);
+            self.journal.lead(|| LeaderStep::Expired(expired.clone()));
             let notice = Notice::of_expired(&expired).map(Effect::Notice);
             self.effects.extend(notice);
             for session in expired {
@@ -260,6 +267,8 @@ impl Leader {
                 let Renewal { has_clients, table } = decode(&request.body).ok()?;
                 let term = self.term.as_mut()?;
                 term.lessor.on_report(from, origin, has_clients, now);
+                self.journal
+                    .lead(|| LeaderStep::Report(from, origin.tag.0, has_clients));
                 term.rounds.tables.extend(table.map(|table| (from, table)));
                 None
             }
@@ -274,6 +283,7 @@ impl Leader {
                 // meanwhile.
                 if let Some(term) = &mut self.term {
                     term.lessor.renew(session, from, now);
+                    self.journal.lead(|| LeaderStep::Renewed(session, from));
                 }
                 Some(Submission::Revalidate {
                     from,
@@ -287,6 +297,7 @@ impl Leader {
                 if let Some(term) = &mut self.term {
                     for session in sessions {
                         term.lessor.renew(session, from, now);
+                        self.journal.lead(|| LeaderStep::Renewed(session, from));
                     }
                 }
                 None
@@ -335,6 +346,7 @@ impl Leader {
     pub(crate) fn on_applied(&mut self, header: &TxnHeader, txn: &Txn) {
         if let Txn::CloseSession { .. } = txn {
             self.last_activity.forget(header.session);
+            self.journal.add(|| Step::Closed(header.session));
         }
         let Some(term) = &mut self.term else {
             return;

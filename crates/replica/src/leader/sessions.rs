@@ -7,6 +7,7 @@ use crate::envelope::Origin;
 use crate::messages::{FromLeader, RequestTag, Scope, Verdict, decode};
 use alloc::vec::Vec;
 use session::Liveness;
+use session::lease::journal::LeaderStep;
 use zk_types::{ErrorCode, ServerId, SessionId, Txn, TxnHeader, Zxid, mutant};
 use znode_tree::Refusal;
 
@@ -55,9 +56,15 @@ impl Leader {
         let reports_activity =
             matches!(decode::<(Vec<(SessionId, i32)>, bool)>(body), Ok((_, true)));
         for (session, timeout_ms) in sessions {
-            term.lessor.raise_timeout(session, timeout_ms);
+            self.term().lessor.raise_timeout(session, timeout_ms);
+            self.journal
+                .lead(|| LeaderStep::Raised(session, timeout_ms));
             if !reports_activity {
-                term.lessor.renew(session, origin.server, context.now);
+                self.term()
+                    .lessor
+                    .renew(session, origin.server, context.now);
+                self.journal
+                    .lead(|| LeaderStep::Renewed(session, origin.server));
             }
         }
         let answer = FromLeader::Rejoined {
@@ -77,12 +84,14 @@ impl Leader {
         context: &Context<'_>,
     ) -> Verdict {
         self.counts.sessions_judged += 1;
-        let term = self.term();
-        let is_live = term.lessor.expiry().liveness(session) == Liveness::Live;
+        let is_live = self.term().lessor.expiry().liveness(session) == Liveness::Live;
         mutant!("open-session-refused", is_live = false);
         if !is_live {
             return Verdict::Expired;
         }
+        self.journal
+            .lead(|| LeaderStep::Started(session, timeout_ms, to));
+        let term = self.term();
         term.lessor
             .start(session, timeout_ms, Some(to), context.now);
         let before = term.owners.owner(session);

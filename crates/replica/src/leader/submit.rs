@@ -17,6 +17,7 @@ use alloc::format;
 use alloc::vec::Vec;
 use core::time::Duration;
 use session::Liveness;
+use session::lease::journal::LeaderStep;
 use zab_core::LearnerSummary;
 use zab_node::reconfiguration::needs_readiness_check;
 use zk_proto::{OpCode, Reconfig, Request, decode_op};
@@ -263,6 +264,8 @@ impl Leader {
                 term.lessor
                     .start(request.session, timeout_ms, Some(from), context.now);
                 term.owners.set(request.session, from);
+                self.journal
+                    .lead(|| LeaderStep::Started(request.session, timeout_ms, from));
                 Ok(())
             }
             Op::Create(_)
@@ -280,6 +283,7 @@ impl Leader {
         }
         if let Op::CloseSession = op {
             self.term().lessor.mark_closing(request.session);
+            self.journal.lead(|| LeaderStep::Closing(request.session));
         }
         let header = TxnHeader {
             session: request.session,

@@ -5,6 +5,7 @@ use crate::io::Output;
 use crate::messages::{ToLeader, encode};
 use crate::report::Mode;
 use crate::{clients, leader, order, state};
+use session::lease::journal::Step;
 use zab_core::io::Input as ZabInput;
 
 impl Replica {
@@ -105,6 +106,7 @@ impl Replica {
             clients::Effect::OpenSession(conn, identities, session, timeout_ms) => {
                 order.open_session(conn, &identities, session, timeout_ms);
                 order.extend_lease(conn, view.now, timeout_ms);
+                self.leader.journal.add(|| Step::Created(session));
             }
             clients::Effect::ResumeSession(conn, session, timeout_ms, scope) => {
                 order.resume_session(conn, session, timeout_ms, scope);

@@ -34,7 +34,7 @@ impl Replica {
         }
         self.order.on_role_changed();
         self.uplink.reset();
-        self.clients.report_again(self.order.abandon_reports());
+        self.abandon_reports();
     }
 
     /// Starts the leader's term. Only a leader that holds connections itself logs session moves.

@@ -3,6 +3,9 @@
 use super::Replica;
 use crate::api::ConnId;
 use alloc::vec::Vec;
+use session::Expiry;
+use session::lease::journal::Step;
+use session::lease::{ActivityTable, Lease};
 use zk_types::{ErrorCode, Instant, Membership, Record, ServerId, SessionId, WallTime, Zxid};
 
 /// Test-only access to a server. Not a stable API.
@@ -35,6 +38,13 @@ impl Replica {
             let session = self.clients.session_of(conn)?;
             Some((session, self.clients.timeout_of(session)?, until))
         })
+    }
+
+    /// This server's lease and its copy of the activity table; and a leader's table and deadlines.
+    #[doc(hidden)]
+    pub fn lease_state(&self) -> (&Lease, &ActivityTable, Option<(&ActivityTable, &Expiry)>) {
+        let (copy, term) = self.leader.tables();
+        (self.order.lease(), copy, term)
     }
 
     /// When this leader will expire each session, unless it is renewed.
@@ -114,6 +124,17 @@ impl Hooks<'_> {
     /// Keeps every applied record for [`Hooks::take_applied`].
     pub fn record_applied(self) {
         self.0.state.record_applied();
+    }
+
+    /// Keeps every step of the lease for [`Hooks::take_lease_steps`].
+    pub fn record_lease_steps(self) {
+        self.0.leader.record_lease_steps();
+    }
+
+    /// Returns the steps since the last call.
+    pub fn take_lease_steps(self) -> Vec<Step> {
+        let steps = self.0.leader.journal.0.as_mut();
+        steps.map(core::mem::take).unwrap_or_default()
     }
 
     /// Returns the records applied since the last call.

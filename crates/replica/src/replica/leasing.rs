@@ -6,6 +6,7 @@ use crate::api::ConnId;
 use crate::messages::{ForwardedRequest, RENEW, Renewal, RequestTag, ToLeader};
 use crate::report::Mode;
 use core::time::Duration;
+use session::lease::journal::Step;
 use session::lease::{ActivityTable, Terms};
 use zab_core::SyncTag;
 use zk_types::mutant;
@@ -19,7 +20,7 @@ impl Replica {
             self.report_sessions(Some(table));
             // An observer gets no updates, so its table would be outdated when it is promoted.
             if !self.zab.quorum().voters().contains(self.config.me) {
-                *self.leader.last_activity() = ActivityTable::default();
+                self.leader.drop_activity();
             }
         }
     }
@@ -55,7 +56,11 @@ impl Replica {
                 .timeouts(self.state.sessions())
                 .next()
                 .is_some();
+            let copy = self.leader.journal.0.is_some().then(|| sessions.clone());
             let tag = self.order.begin_report(now, sessions);
+            self.leader
+                .journal
+                .add(|| Step::Reported(tag.0, copy.unwrap_or_default()));
             self.uplink.pacer.on_probe(tag.0, now);
             let request = ForwardedRequest::of_server(tag, RENEW, &Renewal { has_clients, table });
             self.send_to_leader(ToLeader::Request(request));
@@ -90,9 +95,11 @@ impl Replica {
     /// A leader of an older release states no terms, and is assumed to have this server's tick.
     pub(super) fn on_renewed(&mut self, tag: RequestTag, terms: Option<Terms>) {
         let terms = terms.unwrap_or(Terms::new(self.config.tick));
+        self.leader.journal.add(|| Step::Confirmed(tag.0, terms));
         let Some((report, lost)) = self.order.confirm_report(tag, terms) else {
             return;
         };
+        self.leader.journal.add(|| Step::Lost(lost.clone()));
         self.clients.report_again(lost);
         for session in report.sessions {
             if let Some(conn) = self.clients.of_session(session)
@@ -108,10 +115,17 @@ impl Replica {
         self.send_waiting_requests();
     }
 
+    pub(super) fn abandon_reports(&mut self) {
+        let lost = self.order.abandon_reports();
+        self.leader.journal.add(|| Step::Abandoned);
+        self.leader.journal.add(|| Step::Lost(lost.clone()));
+        self.clients.report_again(lost);
+    }
+
     /// The leader is of an older release. A sync confirms it instead, and this server's table no
     /// longer gets updates.
     pub(super) fn on_renewal_refused(&mut self, tag: RequestTag) {
-        *self.leader.last_activity() = ActivityTable::default();
+        self.leader.drop_activity();
         self.sync(SyncTag(tag.0));
     }
 
@@ -120,8 +134,10 @@ impl Replica {
         if let Some(message) = self.clients.upgrade_session(conn) {
             self.send_to_leader(message);
         }
-        let session = self.clients.session_of(conn);
-        if let Some(timeout_ms) = session.and_then(|session| self.clients.timeout_of(session)) {
+        if let Some(session) = self.clients.session_of(conn)
+            && let Some(timeout_ms) = self.clients.timeout_of(session)
+        {
+            self.leader.journal.add(|| Step::Created(session));
             self.order.extend_lease(conn, self.now, timeout_ms);
         }
     }

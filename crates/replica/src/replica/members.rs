@@ -114,7 +114,7 @@ impl Replica {
             self.clients.on_role(self.now, self.role);
             if self.is_serving() {
                 // It has sent no reports so far, so handshakes wait for a confirmation.
-                self.clients.report_again(self.order.abandon_reports());
+                self.abandon_reports();
                 self.report_sessions(None);
             }
         }

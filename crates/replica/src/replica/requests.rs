@@ -9,6 +9,7 @@ use crate::messages::{FromLeader, RequestTag, ToLeader, encode};
 use crate::notice::Unserved;
 use crate::report;
 use server_metrics::status::ENSEMBLE_QUERY;
+use session::lease::journal::Step;
 use zab_core::io::Input as ZabInput;
 use zab_core::{Role, SyncTag};
 use zk_proto::{FrameError, Incoming};
@@ -216,8 +217,18 @@ impl Replica {
     pub(super) fn on_leader_reply(&mut self, answer: FromLeader) {
         match answer {
             FromLeader::Renewed { tag, terms } => self.on_renewed(tag, terms),
-            FromLeader::Activity(table) => self.leader.last_activity().replace(table),
-            FromLeader::ActivityChanges(changes) => self.leader.last_activity().update(changes),
+            FromLeader::Activity(table) => {
+                self.leader
+                    .journal
+                    .add(|| Step::TableReceived(table.clone()));
+                self.leader.last_activity().replace(table);
+            }
+            FromLeader::ActivityChanges(changes) => {
+                self.leader
+                    .journal
+                    .add(|| Step::ChangesReceived(changes.clone()));
+                self.leader.last_activity().update(changes);
+            }
             FromLeader::Refused { tag, .. } if self.order.is_report(tag) => {
                 self.on_renewal_refused(tag);
             }

@@ -5,7 +5,7 @@ use super::Terms;
 use alloc::collections::BTreeMap;
 use core::time::Duration;
 use serde::{Deserialize, Deserializer, Serialize};
-use zk_types::{Epoch, Instant, ServerId, SessionId};
+use zk_types::{Epoch, Instant, ServerId, SessionId, mutant};
 
 /// Microseconds on the clock of the table's leader. Inherited times can be negative.
 pub(super) type LeaderTime = i64;
@@ -20,31 +20,37 @@ pub(super) fn leader_span(duration: Duration) -> LeaderTime {
 }
 
 /// A leader's knowledge of session activity, or its latest changes. The default is no table.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ActivityTable {
     /// A later version includes every confirmed report of an earlier one.
-    pub(super) version: Option<(Epoch, u64)>,
+    #[doc(hidden)]
+    pub version: Option<(Epoch, u64)>,
     /// When the leader's last confirmed round began. Later silence does not count.
-    pub(super) as_of: LeaderTime,
+    #[doc(hidden)]
+    pub as_of: LeaderTime,
     /// When each server last reported; `None` if it had no clients.
-    pub(super) reports: BTreeMap<ServerId, Option<LeaderTime>>,
-    pub(super) sessions: BTreeMap<SessionId, Activity>,
+    #[doc(hidden)]
+    pub reports: BTreeMap<ServerId, Option<LeaderTime>>,
+    #[doc(hidden)]
+    pub sessions: BTreeMap<SessionId, Activity>,
     /// The longest grace that a server may still rely on. The tables of earlier releases end before
     /// this field.
     #[serde(deserialize_with = "if_present")]
-    pub(super) terms: Option<Terms>,
+    #[doc(hidden)]
+    pub terms: Option<Terms>,
 }
 
 fn if_present<'de, D: Deserializer<'de>>(rest: D) -> Result<Option<Terms>, D::Error> {
     Ok(Option::deserialize(rest).unwrap_or_default())
 }
 
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(super) struct Activity {
-    pub(super) at: LeaderTime,
-    pub(super) timeout_ms: i32,
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Activity {
+    pub at: LeaderTime,
+    pub timeout_ms: i32,
     /// The server that reported the activity; `None` if the leader only assumes it.
-    pub(super) server: Option<ServerId>,
+    pub server: Option<ServerId>,
 }
 
 impl Activity {
@@ -68,6 +74,7 @@ impl ActivityTable {
     pub fn update(&mut self, changes: ActivityTable) {
         (self.version, self.as_of, self.terms) = (changes.version, changes.as_of, changes.terms);
         self.reports.extend(changes.reports);
+        mutant!("copy-misses-activity", return);
         self.sessions.extend(changes.sessions);
     }
 
@@ -79,6 +86,7 @@ impl ActivityTable {
     /// Takes the time from `as_of` to `end` out of every session's silence, and moves `as_of` there.
     pub(super) fn discount_outage(&mut self, end: LeaderTime) {
         let outage = end - self.as_of;
+        mutant!("outage-half-counted", outage = outage / 2);
         let sessions = self.sessions.values_mut().map(|activity| &mut activity.at);
         let times = sessions.chain(self.reports.values_mut().flatten());
         for at in times.filter(|at| **at < end) {

@@ -97,6 +97,8 @@ impl Lease {
     /// report to it.
     pub fn abandon(&mut self) -> Vec<SessionId> {
         (self.terms, self.latency) = Default::default();
+        mutant!("lease-assumes-a-grace", self.terms = Terms::new(self.tick));
+        mutant!("unconfirmed-activity-dropped", self.unconfirmed.clear());
         let reports = self.unconfirmed.drain(..);
         reports.flat_map(|it| it.sessions).collect()
     }

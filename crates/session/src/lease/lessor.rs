@@ -183,7 +183,12 @@ impl<R> Lessor<R> {
             }
         }
         handover.senders.insert(server);
-        if table.version > handover.newest.version {
+        let is_newer = table.version > handover.newest.version;
+        mutant!(
+            "first-table-inherited",
+            is_newer = handover.senders.len() == 1
+        );
+        if is_newer {
             handover.newest = table;
         }
         // Quorums intersect, so the newest table of a quorum has every confirmed report.
@@ -242,6 +247,10 @@ impl<R> Lessor<R> {
             self.table.terms = Some(self.terms);
         }
         self.round_time.record(began, now);
+        mutant!(
+            "round-confirms-later-reports",
+            reports = reports.into_iter().chain(self.waiting.drain(..)).collect()
+        );
         reports
     }
 

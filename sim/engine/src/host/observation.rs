@@ -7,7 +7,7 @@ use server_metrics::status::EnsembleView;
 use sim_core::internal::{ConnNumber, Micros, Side, SimDisk};
 use sim_oracles::ledger::State;
 use sim_oracles::observation::{
-    Limits, Notice as Observed, Observation, PeerLink, Server, hash_sessions,
+    LeaseState, Limits, Notice as Observed, Observation, PeerLink, Server, hash_sessions,
 };
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
@@ -113,6 +113,26 @@ impl Host {
                 },
             );
         }
+    }
+
+    pub(super) fn check_lease_steps(&mut self, cx: &mut Context<'_>) -> Result<(), Violation> {
+        let Some(replica) = &mut self.replica else {
+            return Ok(());
+        };
+        let steps = replica.hooks().take_lease_steps();
+        if steps.is_empty() {
+            return Ok(());
+        }
+        let (lease, copy, term) = replica.lease_state();
+        let mut state = LeaseState {
+            now: self.clock.local(cx.queue.now()),
+            lease,
+            ends: &mut replica.lease_ends(),
+            copy,
+            term,
+        };
+        cx.oracles
+            .check_lease_steps(self.index, cx.trace_hash.events(), steps, &mut state)
     }
 
     /// Runs the checks that follow each step of the server.

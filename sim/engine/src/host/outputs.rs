@@ -24,6 +24,7 @@ impl Host {
             let (current, pending) = replica.known_members();
             cx.oracles.on_members(self.index, current, pending);
         }
+        self.check_lease_steps(cx)?;
         let mut bound = Bound::default();
         loop {
             bound.step();

@@ -1,11 +1,13 @@
 //! Passes the traffic between servers to the oracles of replication, elections and quorum links.
 
 use super::{Oracles, SnapshotsTaken};
+use crate::leases;
 use crate::links::Links;
-use crate::observation::{Limits, Notice, PeerLink};
+use crate::observation::{LeaseState, Limits, Notice, PeerLink};
 use crate::replication::Sending;
 use crate::rule::Rule;
 use crate::violation::Violation;
+use session::lease::journal::Step;
 use sim_core::internal::{Clock, ConnNumber, Micros, Port, Side, SimDisk};
 use sim_model::peer_frames::REJOINED;
 use zab_core::io::Note;
@@ -18,6 +20,7 @@ impl Oracles {
     /// A process is about to start with these limits.
     pub fn on_configured(&mut self, server: usize, limits: Limits, clock: Clock) {
         self.links[server] = Some(Links::new(server, limits, clock));
+        self.leases.on_start(server, limits);
         self.snapshots_taken[server] = SnapshotsTaken::default();
     }
 
@@ -92,6 +95,29 @@ impl Oracles {
                 self.votes.on_peer_ignored(server, peer);
             }
         }
+    }
+
+    /// Checks the steps of the lease that a server has taken in event number `order`.
+    pub fn check_lease_steps(
+        &mut self,
+        server: usize,
+        order: u64,
+        steps: Vec<Step>,
+        state: &mut LeaseState<'_>,
+    ) -> Result<(), Violation> {
+        let links = self.links[server].as_mut().expect(STARTED);
+        let quorums = &self.durability.quorums;
+        // One acknowledgement can readmit an amnesiac, and so end a round.
+        links.find_witnesses(quorums);
+        let cx = leases::Context {
+            server,
+            now: leases::time(state.now),
+            order,
+            quorums,
+            confirmed_ping: &|| links.confirmed_ping(order, quorums),
+        };
+        let outcome = self.leases.check(steps, state, &cx);
+        outcome.map_err(|violation| self.with_roles(violation))
     }
 
     pub fn on_peer_close(&mut self, server: usize, now: Micros, conn: ConnNumber) {

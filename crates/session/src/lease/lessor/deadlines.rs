@@ -46,6 +46,10 @@ impl<R> Lessor<R> {
             let at = leader_time(now);
             mutant!("renewal-ignored", at = activity.at);
             activity.at = at;
+            mutant!(
+                "renewal-keeps-the-server",
+                server = activity.server.unwrap_or(server)
+            );
             activity.server = Some(server);
             self.reschedule(session);
         }
