@@ -200,8 +200,16 @@ impl Context {
     }
 
     /// Whether a hint no longer lists `server` as a voter.
+    ///
+    /// A hint that repeats the pending voters demotes nobody. This server needs the old voters too
+    /// until it learns of the commit, and they may be the only ones that know of it.
     pub(crate) fn is_demoted(&self, server: ServerId) -> bool {
-        !self.hinted.is_empty() && !self.hinted.contains(&server)
+        let is_hinted = |it: &Membership| {
+            let voters = it.voters().map(|(id, _)| id);
+            voters.eq(self.hinted.iter().copied())
+        };
+        let is_pending = self.store.configs().pending().is_some_and(is_hinted);
+        !self.hinted.is_empty() && !self.hinted.contains(&server) && !is_pending
     }
 
     /// Until when votes for a leader are ignored from `now` on, to give other candidates a chance.

@@ -100,8 +100,9 @@ pub enum Input {
         notification: Notification,
     },
     /// Another server knows newer members than this one, with these voters. While this server looks
-    /// for a leader, it asks them too. They count in no quorum until the log names them. Replaces
-    /// the previous hint.
+    /// for a leader, it asks them too. They count in no quorum until the log names them. Unless the
+    /// log already proposes just these voters, this server also avoids elections with the others.
+    /// Replaces the previous hint. Withdraw it once the log has those members, or later ones.
     VotersHinted {
         /// Empty if there is no hint any more.
         voters: BTreeSet<ServerId>,

@@ -428,3 +428,36 @@ fn a_new_server_finds_the_leader_within_half_a_second() {
     let role = ensemble.replica(3).role();
     assert!(matches!(role, Role::Following { .. }), "{role:?}");
 }
+
+#[test]
+fn only_a_valid_first_change_that_takes_the_leaders_vote_logs_the_members_first() {
+    let first = 1 << 32;
+    for (offset, config_version, sizes) in [
+        (0, first, &[3, 2][..]),
+        (0, -1, &[3, 2]),
+        (0, first + 1, &[]),
+        (2, first, &[2]),
+    ] {
+        let mut ensemble = Ensemble::start_growing(3, 3, STORAGE, 3);
+        let (follower, leaving) = (
+            (ensemble.leader() + 1) % 3,
+            (ensemble.leader() + offset) % 3,
+        );
+        let mut client = connect(&mut ensemble, follower);
+        let request = Request::Reconfig(Reconfig {
+            joining: None,
+            leaving: Some((leaving + 1).to_string().into()),
+            members: None,
+            config_version,
+        });
+        let answer = ensemble.ask(follower, &mut client, &request);
+        assert_eq!(answer[0].err() == 0, !sizes.is_empty());
+        let mut logged = Vec::new();
+        for notice in ensemble.notices(follower) {
+            if let Notice::Members(members) = notice {
+                logged.push(members.voters().count());
+            }
+        }
+        assert_eq!(logged, sizes);
+    }
+}

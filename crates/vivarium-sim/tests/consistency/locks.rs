@@ -23,12 +23,12 @@ pub(crate) struct Outage {
 }
 
 pub(crate) fn outage() -> impl Strategy<Value = Outage> {
-    (any::<bool>(), prop::option::of(0..4_000_u64)).prop_map(
-        |(includes_leader, pause_after_ms)| Outage {
+    (any::<bool>(), prop::option::of(0..4_000_u64)).prop_map(|(includes_leader, pause_after_ms)| {
+        Outage {
             includes_leader,
             pause_after_ms,
-        },
-    )
+        }
+    })
 }
 
 /// A lock's holder has lost its connection before another client gets the lock, whichever servers

@@ -436,3 +436,22 @@ fn the_mutant_that_offers_an_epoch_without_a_quorum_is_killed() {
     let test = no_epoch_is_offered_to_an_amnesiac_whose_old_link_made_the_quorum;
     crate::tests::assert_killed("epoch-offered-without-a-quorum", test);
 }
+
+/// Server 1 has logged the removal of server 2, which alone knows that it is committed.
+#[test]
+fn a_hint_of_the_pending_voters_leaves_the_old_ones_their_say() {
+    let two = Membership::parse("server.1=a:1:2\nserver.2=b:1:2").unwrap();
+    let one = Membership::parse("server.1=a:1:2").unwrap();
+    for (hinted, is_elected) in [(1, true), (3, false)] {
+        let mut found = recovered(&[z(1, 0)], promise(1, Standing::Member));
+        let body = RecordBody::Config(ConfigRecord::encode(&one, z(1, 1).0, &[]));
+        let change = Record::new(found.records[0].chain, z(1, 1), z(1, 0), body);
+        found.records.push(change);
+        let mut machine = Machine::new(member_of(1, &two), found);
+        let voters = [ServerId(hinted)].into();
+        machine.step(Input::VotersHinted { voters });
+        send_info(&mut machine, 2, promise(1, Standing::Member));
+        machine.wait(TICK / 2);
+        assert_eq!(machine.zab.summary().role != Role::Looking, is_elected);
+    }
+}
