@@ -21,6 +21,8 @@ pub(crate) enum Event {
     /// New probes connect.
     SendProbes,
     DrawRequests(usize),
+    /// Every client syncs, reads and writes.
+    SendWitnesses,
     ScriptedOp,
     ScriptedFault,
     DrawFault,
@@ -52,7 +54,7 @@ impl Named for Event {
             | Event::Suggest
             | Event::SendProbes
             | Event::ScriptedFault => 0,
-            Event::DrawRequests(_) | Event::ScriptedOp => 1,
+            Event::DrawRequests(_) | Event::SendWitnesses | Event::ScriptedOp => 1,
             Event::Heal(_) => 2,
             Event::CheckPhase => 3,
             Event::CheckAvailability => 4,

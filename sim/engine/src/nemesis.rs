@@ -14,6 +14,7 @@ mod crowd;
 mod degraded;
 mod disks;
 mod draw;
+mod edges;
 mod injector;
 mod loss;
 mod members;
@@ -22,6 +23,7 @@ mod network;
 mod processes;
 
 use self::draw::Draw;
+pub(crate) use self::edges::Edge;
 pub(crate) use self::injector::{Injector, Possible};
 use crate::environment::Environment;
 use crate::event::Event;
@@ -40,6 +42,7 @@ pub(crate) struct Nemesis {
     address_rng: Rng,
     aiming_rng: Rng,
     aimed_faults: u32,
+    edge_faults: u32,
     /// Whether the first fault waits until the ensemble serves. Otherwise it may hit the bootstrap.
     awaits_service: bool,
     /// `None` until the faults of the profile `degraded` have begun.
@@ -54,6 +57,7 @@ impl Nemesis {
             address_rng: Rng::new(seed, Stream::Nemesis, 0xdea),
             aiming_rng: Rng::new(seed, Stream::Nemesis, 3),
             aimed_faults: 0,
+            edge_faults: 0,
             awaits_service: false,
             degradation: None,
         }

@@ -3,6 +3,7 @@
 
 mod actor;
 pub(crate) mod client;
+mod contention;
 mod failing;
 mod holders;
 pub(crate) mod hostile;
@@ -76,6 +77,24 @@ pub(crate) fn next(
         _ => return draw.writes_around_a_failure(),
     };
     requests.into_iter().map(Ask::Request).collect()
+}
+
+/// A sync, a read and a write, which show whether a server has a stale state or has lost a write.
+/// The write comes first in half of the cases, because a request that hangs holds up the others.
+pub(crate) fn witness(rng: &mut Rng, client: usize, count: u64) -> Vec<Ask> {
+    let (path, tag) = ("/witness".to_owned(), format!("c{}.{count}", client + 1));
+    let mut requests = [
+        ClientRequest::Sync { path: path.clone() },
+        patterns::get_data(path.clone(), None),
+        patterns::persistent(&path),
+        ClientRequest::SetData {
+            path,
+            data: Some(tag.into_bytes()),
+            version: None,
+        },
+    ];
+    requests.rotate_left(rng.pick(&[0, 2]));
+    requests.map(Ask::Request).into()
 }
 
 struct Draw<'d> {

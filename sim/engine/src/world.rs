@@ -5,6 +5,7 @@
 mod availability;
 pub mod checkpoint;
 mod director;
+mod edges;
 mod ending;
 mod idle;
 mod in_progress;
@@ -62,6 +63,7 @@ pub(crate) struct World {
     availability: Availability,
     /// By server, as of its last step.
     in_progress: Vec<in_progress::States>,
+    positions: Vec<Option<edges::Position>>,
 }
 
 /// Borrows a [`Handle`], and leaves the actors free to be borrowed too.
@@ -120,6 +122,7 @@ impl World {
             ensemble: Ensemble::new(&env),
             availability: Availability::new(&env.settings),
             in_progress: vec![Default::default(); env.settings.servers],
+            positions: vec![None; env.settings.servers],
             workload: Workload::new(&mut env),
             env,
             nemesis: Nemesis::new(seed),
@@ -241,6 +244,7 @@ impl World {
             Event::CheckAvailability => self.check_availability()?,
             Event::ScriptedOp => self.play_scripted_op()?,
             Event::ScriptedFault => self.play_scripted_fault()?,
+            Event::SendWitnesses => self.send_witnesses()?,
             Event::DrawFault => self.draw_fault()?,
             Event::FollowUp(ref fault) => {
                 self.inject(fault, None)?;

@@ -361,6 +361,8 @@ impl Oracles {
         let led_before = self.links(server).has_led_in_step() || led.is_some();
         if let (false, Some(zxid), Role::LeadingPrepare { .. }) =
             (led_before, newly_committed, role)
+            // A follower is the first to apply a record if its leader fails right after the commit.
+            && zxid.0 > self.durability.last_committed()
         {
             let name = server_name(server);
             let seen = format!("{name} applies {zxid:?}, and its epoch is not established");

@@ -279,6 +279,7 @@ fault_kinds! {
     Disks {
         SlowDisk = "slow disk", 3, 1;
         StalledDisk = "stalled disk", 3, 1;
+        HeldCommits = "held commits", 2, 1;
         StallAndReset = "stalled disk and reset", 6, 2;
         DiskError = "disk error", 3, 1;
         Wipe = "wiped disk", 3, 3;
@@ -309,6 +310,7 @@ fault_kinds! {
         Reconfig = "members change", 4, 2;
         UnreadyReconfig = "reconfiguration with an unready voter", 4, 2;
         InterruptedReconfig = "interrupted reconfiguration", 4, 3;
+        Shrink = "one or two voters", 2, 2;
         Handover = "handover during an outage", 2, 3;
         SlowFileWrites = "slow config file", 4, 2;
     }

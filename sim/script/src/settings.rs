@@ -156,6 +156,8 @@ pub struct Settings {
     pub faults: Vec<(FaultKind, u32)>,
     /// What further faults are aimed at, as soon as it is in progress at a server.
     pub targets: Vec<crate::fault::InProgress>,
+    /// Whether further faults strike at the edges of the steps of replication.
+    pub strikes_edges: bool,
     /// Mean time between two faults, or two groups of faults.
     pub fault_interval: Micros,
     /// Mean time between two operations of a client.

@@ -44,7 +44,8 @@ impl Ensemble {
                 Rule::TrueReason.checked();
                 env.count(counter(&waiting.need));
                 let truth = self.refutation(server, &waiting, env)?;
-                truth.map(|truth| format!("gives the reason {waiting:?}, but {truth}"))
+                let reason = || self.hosts[server].replica().map(super::remedies::message);
+                truth.map(|it| format!("says \"{}\", but {it}", reason().unwrap_or_default()))
             }
             None => (!takes_full_part(replica)).then(|| "waits without a reason".to_owned()),
         };

@@ -41,7 +41,7 @@ impl Nemesis {
     }
 }
 
-fn faults(server: usize, draw: &mut Draw<'_>) -> Vec<Fault> {
+pub(super) fn faults(server: usize, draw: &mut Draw<'_>) -> Vec<Fault> {
     let duration = draw.duration();
     let fault = match draw.rng.below(8) {
         0 => Fault::Crash {

@@ -34,8 +34,27 @@ const LIES: [LieKind; 4] = [
     LieKind::StaleImage,
 ];
 
+/// Slows or stalls every disk, but not enough to depose the leader. So writes stay pending.
+fn held_commits(draw: &mut Draw<'_>) -> Vec<Fault> {
+    let (tick, stalls) = (draw.settings.tick, draw.rng.percent(30));
+    let (time, duration) = (
+        draw.uniform(tick / 10, tick / 2),
+        draw.uniform(tick / 2, tick * 2),
+    );
+    let hold = |server| match stalls {
+        true => Fault::StallDisk { server, duration },
+        false => Fault::SlowSyncs {
+            server,
+            time,
+            duration: duration * 4,
+        },
+    };
+    (0..draw.settings.servers).map(hold).collect()
+}
+
 pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Result<Option<Vec<Fault>>, Violation> {
     let server = match kind {
+        FaultKind::HeldCommits => return Ok(Some(held_commits(draw))),
         FaultKind::SlowDisk
         | FaultKind::StalledDisk
         | FaultKind::StallAndReset

@@ -22,6 +22,7 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
             Some(vec![Fault::Reconfig { roles: roles(draw) }])
         }
         FaultKind::InterruptedReconfig => interrupted_reconfig(draw),
+        FaultKind::Shrink => shrink(draw),
         FaultKind::Handover => handover(draw),
         FaultKind::UnreadyReconfig => unready_reconfig(draw),
         FaultKind::SlowFileWrites => Some(slow_file_writes(draw)),
@@ -41,6 +42,33 @@ fn interrupted_reconfig(draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
     }
     draw.later(0..draw.settings.net.latency_max * 2, isolation);
     Some(vec![reconfig])
+}
+
+/// Leaves one or two voters, and mostly takes the leader's vote.
+fn shrink(draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
+    let leader = draw.ensemble.leader()?;
+    let former = |_| draw.rng.pick(&[MemberRole::Observer, MemberRole::Absent]);
+    let mut roles = Vec::from_iter((0..draw.settings.servers).map(former));
+    roles[draw.other_server(leader)] = MemberRole::Voter(1);
+    if draw.rng.percent(20) {
+        roles.swap(leader, draw.other_server(leader));
+    }
+    if draw.rng.percent(40) {
+        roles[draw.server()] = MemberRole::Voter(1);
+    }
+    // On a long link, the leader's disk runs ahead of what its followers know.
+    let tick = draw.settings.tick;
+    let distance = draw.rng.percent(60).then(|| Fault::DelayLinks {
+        server: leader,
+        delay: draw.uniform(tick / 50, tick / 10),
+        duration: tick,
+    });
+    Some(
+        distance
+            .into_iter()
+            .chain([Fault::Reconfig { roles }])
+            .collect(),
+    )
 }
 
 /// Makes one server the only voter, while another is down and misses the change.

@@ -239,6 +239,15 @@ impl SimClient {
         (0..settings.burst).flat_map(draw).collect()
     }
 
+    /// Draws the requests that follow a rare step of a server, unless many are under way.
+    pub(crate) fn draw_witness(&mut self, settings: &Settings) -> Vec<Ask> {
+        if self.pending.len() > settings.burst * CATCH_UP_DEPTH {
+            return Vec::new();
+        }
+        self.draws += 1;
+        workload::witness(&mut self.rng, self.index, self.draws)
+    }
+
     /// Draws requests, unless `depth` of them are under way.
     fn draw_below(&mut self, depth: usize, settings: &Settings) -> Vec<Ask> {
         let is_busy = self.pending.len() >= depth;

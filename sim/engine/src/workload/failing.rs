@@ -164,7 +164,7 @@ impl Draw<'_> {
     }
 }
 
-fn single_request(part: MultiOp) -> ClientRequest {
+pub(super) fn single_request(part: MultiOp) -> ClientRequest {
     match part {
         MultiOp::Create(create) => ClientRequest::Create(create),
         MultiOp::Delete { path, version } => delete(path, version),

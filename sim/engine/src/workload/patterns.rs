@@ -67,6 +67,7 @@ impl Draw<'_> {
             Pattern::Watching => self.watching(),
             Pattern::Subscription => self.subscription(),
             Pattern::Inspection => self.inspection(),
+            Pattern::Contention => self.contention(),
         }
     }
 

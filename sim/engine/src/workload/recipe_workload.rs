@@ -408,10 +408,22 @@ impl RecipeWorkload {
             Rule::MutualExclusion.checked();
         }
         if let Some((one, _, _)) = exclusive
-            && let Some((other, _, _)) = holders.iter().find(|(other, _, _)| other != one)
+            && let Some((other, claim, _)) = holders.iter().find(|(other, _, _)| other != one)
         {
-            let seen = format!("{} and {} hold it", client_name(*one), client_name(*other));
-            return Err(Rule::MutualExclusion.violated(seen).client(*one));
+            let purpose = if *claim == Claim::Read {
+                " for reading"
+            } else {
+                ""
+            };
+            let seen = format!(
+                "{} holds the lock exclusively, and {} holds it{purpose}; expected the later one to wait",
+                client_name(*one),
+                client_name(*other)
+            );
+            return Err(Rule::MutualExclusion
+                .violated(seen)
+                .client(*one)
+                .client(*other));
         }
         for (client, claim, fence) in holders {
             Rule::Fencing.checked();

@@ -11,6 +11,10 @@ pub(super) type States = [bool; InProgress::ALL.len()];
 
 impl World {
     pub(super) fn follow_progress(&mut self, server: usize) {
+        let draws_faults = matches!(self.director, Director::Seed) && self.env.injects_faults();
+        if draws_faults && self.env.settings.strikes_edges {
+            self.follow_edges(server);
+        }
         let states = InProgress::ALL.map(|state| self.ensemble.hosts[server].is_in(state));
         let before = std::mem::replace(&mut self.in_progress[server], states);
         for (index, state) in InProgress::ALL.into_iter().enumerate() {
@@ -18,7 +22,7 @@ impl World {
                 continue;
             }
             probe_start(state);
-            if matches!(self.director, Director::Seed) && self.env.injects_faults() {
+            if draws_faults {
                 self.nemesis.aim(server, state, lend!(self));
             }
         }

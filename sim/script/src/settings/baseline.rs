@@ -71,6 +71,7 @@ impl Default for Settings {
             faults_end: 60_000_000,
             faults: Vec::new(),
             targets: Vec::new(),
+            strikes_edges: false,
             fault_interval: 1_000_000,
             think_time: 100_000,
             pipeline_depth: 4,

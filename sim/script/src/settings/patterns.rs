@@ -36,6 +36,9 @@ pub enum Pattern {
     /// Keep persistent watches on a znode, and change its children several times in one
     /// transaction.
     Subscription,
+    /// Use every kind of request and znode on the hot paths. It is not in `ALL`, because its ACLs
+    /// and ephemeral parents make most other requests fail.
+    Contention,
 }
 
 impl Pattern {

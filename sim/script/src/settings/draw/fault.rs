@@ -32,6 +32,7 @@ impl FaultKind {
                 | FaultKind::UnreadyReconfig
                 | FaultKind::InterruptedReconfig
                 | FaultKind::Handover
+                | FaultKind::Shrink
         )
     }
 }

@@ -42,7 +42,7 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 70,
         faults: &[IsolateLeader, LeaderPause, OneWay, Partition, Pause, PauseOfAll, HalfOpen, Bridge, IsolatePort, Wipe],
         applies: |it| it.voters() >= 3 && it.failover_timeout.is_some(),
-        adjust: |_| {},
+        adjust: |it| it.strikes_edges = true,
         patterns: &[],
     },
     Mechanism {
@@ -56,9 +56,9 @@ const MECHANISMS: &[Mechanism] = &[
     Mechanism {
         name: "reconfiguration",
         defaults_percent: 50,
-        faults: &[Reconfig, UnreadyReconfig, SlowFileWrites, CrashAtEffect, IsolateLeader, Partition, StalledDisk, SlowPeer, Wipe, PowerLossOfAll],
+        faults: &[Reconfig, Shrink, UnreadyReconfig, SlowFileWrites, CrashAtEffect, IsolateLeader, Partition, StalledDisk, SlowPeer, Wipe, PowerLossOfAll],
         applies: |it| it.servers >= 3 && it.has_fault(Reconfig),
-        adjust: |_| {},
+        adjust: |it| it.strikes_edges = true,
         patterns: &[],
     },
     Mechanism {
@@ -66,7 +66,7 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 30,
         faults: &[InterruptedReconfig, Handover, Reconfig],
         applies: |it| it.servers == 3 && it.probes.is_none(),
-        adjust: force_snapshot_transfers,
+        adjust: |it| { it.strikes_edges = true; force_snapshot_transfers(it) },
         patterns: &[],
     },
     Mechanism {
@@ -74,7 +74,7 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 0,
         faults: &[PowerLoss, IsolateLeader, CrashAtFile, CrashStorm, Cut, Wipe, SlowDisk, StalledLane, BandwidthCap],
         applies: |it| it.servers >= 3 && it.window_bytes_max < 16_384,
-        adjust: |_| {},
+        adjust: |it| it.strikes_edges = true,
         patterns: &[],
     },
     Mechanism {
@@ -286,7 +286,53 @@ const MECHANISMS: &[Mechanism] = &[
         adjust: |it| it.faults_end *= 2,
         patterns: &[],
     },
+    // These have the most coincidences to find, so they get several turns.
+    CONTENTION, FEWER_VOTERS, CONTENTION, CONTENTION,
+    // Of two voters, each is in every quorum, so the other cannot cover for its mistakes.
+    Mechanism {
+        name: "two voters",
+        applies: |it| it.voters() == 2 && it.deployment.is_writable && (FEWER_VOTERS.applies)(it),
+        ..FEWER_VOTERS
+    },
+    CONTENTION,
 ];
+
+#[rustfmt::skip]
+const CONTENTION: Mechanism = Mechanism {
+    name: "contention",
+    defaults_percent: 15,
+    faults: &[HeldCommits, ClientPause, ClientPause, ClientReset, ProcessCrash],
+    applies: |it| it.servers <= 3 && it.probes.is_none() && !it.has_chroots && it.locality != Locality::Local
+        && it.outstanding_max >= 100 && it.epoch_txns() >= 200 && it.requests_max == 0 && it.deployment.layout == Layout::Plain,
+    adjust: contend,
+    patterns: &[],
+};
+
+#[rustfmt::skip]
+const FEWER_VOTERS: Mechanism = Mechanism {
+    name: "fewer voters",
+    defaults_percent: 60,
+    faults: &[Shrink, Shrink, Reconfig, ProcessCrash],
+    applies: |it| it.voters() >= 2 && it.servers <= 4 && it.probes.is_none() && it.deployment.layout == Layout::Plain,
+    adjust: |it| it.strikes_edges = true,
+    patterns: &[],
+};
+
+/// All sessions race on one or two paths. They are short, and snapshots are frequent, so that the
+/// leader's own work joins the race.
+fn contend(settings: &mut Settings) {
+    let work = &mut settings.work;
+    (work.recipes.percent, work.recipes.known) = (80, vec![Pattern::Contention]);
+    (work.paths, work.close, work.failing, work.long) = (1 + work.paths % 2, 12, 30, 0);
+    // Other children would keep the contended znodes from being deleted.
+    (work.create, work.sequential, work.multi) = (0, 0, 0);
+    settings.pipeline_depth = 12;
+    settings.think_time = settings.tick / 5;
+    if !settings.has_defaults {
+        settings.session_timeout.1 = settings.session_timeout.0;
+        settings.snapshot_txns = settings.snapshot_txns.min(20);
+    }
+}
 
 /// The run gets longer, so that sessions can expire in it.
 fn add_lock_holders(settings: &mut Settings) {
