@@ -21,6 +21,7 @@ mod setting;
 mod srvr;
 #[cfg(test)]
 mod tests;
+mod unreached;
 
 pub use error::{Error, Obstacle};
 pub use machine::{Finish, Input, Options, Output, Write, WriteError};
@@ -29,6 +30,7 @@ pub use new_server::{NewServer, Stage};
 pub use old_server::OldServer;
 pub use plan::{Plan, Step};
 pub use setting::{Setting, Settings};
+pub use unreached::Unreached;
 
 use alloc::string::String;
 use zk_types::mutant;

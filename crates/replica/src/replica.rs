@@ -263,7 +263,7 @@ impl Replica {
         let has_work = self.is_turn_due() || self.state.has_watches_to_remove();
         earliest(&[
             zab,
-            self.migrator.as_ref().map(Migrator::next_deadline),
+            self.migration_deadline(),
             self.links.next_deadline(),
             self.endpoints.next_deadline(),
             self.state.next_deadline(),

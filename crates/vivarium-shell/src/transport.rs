@@ -37,6 +37,12 @@ impl Transport {
         })
     }
 
+    /// The same TLS settings without the SASL login, or `None` if there is no login.
+    pub fn without_login(&self) -> Option<Transport> {
+        let mut transport = self.clone();
+        transport.login.take().map(|_| transport)
+    }
+
     /// Sends a four-letter word. If TLS fails, it tries plain text, which is all that some servers
     /// may accept.
     pub fn ask(&self, server: &str, word: &str) -> io::Result<String> {

@@ -17,6 +17,7 @@ mod members;
 mod members_command;
 mod members_ports;
 mod metrics;
+mod migrate;
 // The scripts start Linux packages and images.
 #[cfg(target_os = "linux")]
 mod packaging;

@@ -23,6 +23,7 @@ mod processes;
 mod receiving;
 mod routes;
 mod saved_routes;
+mod voter_checks;
 mod waiting;
 
 pub use authentication::PeerKerberosToken;
@@ -48,6 +49,7 @@ use processes::Processes;
 use quorum_proto::{Decoder, PeerFrame, PortKind};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
+use voter_checks::VoterCheck;
 use waiting::Wait;
 use zab_core::io::{Input as ZabInput, Message};
 use zab_core::{DiskMark, LinkId, Outline, Settings};
@@ -112,6 +114,7 @@ pub struct Links {
     wait: Wait,
     data_sizes: DataSizes,
     address_checks: AddressChecks,
+    voter_checks: BTreeMap<ServerId, VoterCheck>,
     effects: VecDeque<Effect>,
 }
 
@@ -157,6 +160,7 @@ impl Links {
             wait: Wait::new(settings, now),
             data_sizes: DataSizes::new(settings),
             address_checks: AddressChecks::default(),
+            voter_checks: BTreeMap::new(),
             effects: VecDeque::new(),
         };
         links.set_members(members, None);
@@ -505,6 +509,7 @@ impl Links {
 
     fn forget(&mut self, id: LinkId) -> Option<Link> {
         let link = self.links.remove(&id)?;
+        self.note_check_ended(id);
         self.auth.forget(id);
         self.processes.held.remove(&id);
         self.unflushed.remove(&id);

@@ -1,6 +1,6 @@
 //! Why `vivarium migrate finish` fails or waits.
 
-use super::{CUTOVER_ZNODE, HOW_TO_COMPARE};
+use super::{CUTOVER_ZNODE, HOW_TO_COMPARE, Unreached};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -116,8 +116,8 @@ pub enum Obstacle {
     },
     /// The number of old servers cannot be determined.
     #[error(
-        "cannot tell whether --old names every old server: /zookeeper/config lists no members, and no leader \
-         answered mntr; add the old leader to --old, and mntr to its 4lw.commands.whitelist"
+        "cannot tell whether --old names every old server: /zookeeper/config is empty or unreadable, and no \
+         leader answered mntr; add the old leader to --old, and mntr to its 4lw.commands.whitelist"
     )]
     OldMembersUnknown,
     /// Clients are connected to an old server.
@@ -165,6 +165,9 @@ pub enum Obstacle {
          and --old name the two sides of one migration"
     )]
     NoCutover(String),
+    /// The new voter at this address cannot reach another.
+    #[error("the new servers may be unable to elect a leader, because {0} {1}")]
+    Unreached(String, Unreached),
 }
 
 fn join(items: impl Iterator<Item = String>, separator: &str) -> String {

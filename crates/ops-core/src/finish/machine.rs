@@ -27,6 +27,9 @@ use zk_types::{Instant, mutant};
 /// The pause between two rounds of polling.
 const PAUSE: Duration = Duration::from_millis(200);
 
+/// How long a new voter gets to try again, in case the one that it missed has only just started.
+const RECHECK: Duration = Duration::from_secs(2);
+
 /// Responses to a four-letter word, by address.
 type Responses = BTreeMap<String, Result<String, String>>;
 
@@ -149,6 +152,7 @@ enum Phase {
 pub struct Finish {
     options: Options,
     deadline: Instant,
+    rechecks_until: Instant,
     plan: Plan,
     phase: Phase,
     has_aborted: bool,
@@ -169,6 +173,7 @@ impl Finish {
     pub fn new(now: Instant, options: Options) -> Finish {
         let mut finish = Finish {
             deadline: now + options.timeout,
+            rechecks_until: now + RECHECK.min(options.timeout),
             options,
             plan: Plan::default(),
             phase: Phase::Pause(now),
@@ -392,6 +397,7 @@ impl Finish {
             }
             Step::Abort { version } => {
                 self.has_aborted = true;
+                self.rechecks_until = now + RECHECK;
                 let progress = "every new server missed the cutover; aborting it to try again";
                 self.outputs.push_back(Output::Progress(progress));
                 self.write(
@@ -401,6 +407,7 @@ impl Finish {
                 );
             }
             Step::Wait(obstacle) => self.wait(now, obstacle),
+            Step::Refuse(Obstacle::Unreached(..)) if now < self.rechecks_until => self.pause(now),
             Step::Refuse(obstacle) if self.has_aborted => self.fail(Error::Aborted, obstacle),
             Step::Refuse(obstacle) => self.fail(Error::Refused, obstacle),
             Step::Done => self.ask_old_srvr(now, Phase::RemainingSrvr),
@@ -449,7 +456,8 @@ impl Finish {
         if most_lost > 0 {
             self.outputs.push_back(Output::Warning(format!(
                 "writes to the old ensemble after the cutover, which were not migrated: {most_lost}; the new \
-                 servers' logs have their paths. Keep the old data until you have checked them"
+                 servers' logs have some paths, and `vivarium inspect` on Apache's transaction log shows all. Keep \
+                 the old data until you have checked them"
             )));
         }
     }

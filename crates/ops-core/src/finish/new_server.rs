@@ -3,6 +3,7 @@
 use super::phrases;
 use super::setting::{self, Settings};
 use super::srvr::{Srvr, parse_zxid};
+use super::unreached::{self, Unreached};
 use alloc::format;
 use alloc::string::String;
 use core::str::FromStr;
@@ -126,6 +127,8 @@ pub struct NewServer {
     /// The settings that the old ensemble's data needs, and that it lacks. Servers up to 0.1.7
     /// report none.
     pub lacks: Settings,
+    /// A voter that it cannot reach. Servers up to 0.1.8 report none.
+    pub unreached: Option<Unreached>,
     /// `None` for older releases, which report only the phrase.
     pub(super) id: Option<u64>,
     pub(super) has_leader: bool,
@@ -136,6 +139,7 @@ impl From<Stage> for NewServer {
         NewServer {
             stage,
             lacks: Settings::default(),
+            unreached: None,
             id: None,
             has_leader: true,
         }
@@ -164,9 +168,12 @@ impl NewServer {
                 "its migration state \"{state}\" is unknown; use the server's version of vivarium"
             )
         };
+        let unreached = srvr.line(unreached::LABEL);
+        let unreached = unreached.map(|text| Unreached::parse(text).ok_or(text));
         Ok(NewServer {
             stage: stage.map_err(unknown)?,
             lacks: Settings::parse(srvr.line(setting::LABEL).unwrap_or_default()),
+            unreached: unreached.transpose().map_err(unknown)?,
             id: fields.and_then(|fields| fields.value("id")),
             has_leader: !matches!(srvr.line("Mode: "), Some("looking" | "read-only")),
         })

@@ -70,6 +70,7 @@ impl Plan {
             return Some(Step::Wait(Obstacle::Bootstrapping));
         }
         let ready = check_ready(new).and_then(|()| check_named(new));
+        let ready = ready.and_then(|()| check_reached(new));
         ready.err().map(|obstacle| self.on_obstacle(obstacle))
     }
 
@@ -196,6 +197,16 @@ fn check_ready(new: &[Answer<NewServer>]) -> Result<(), Obstacle> {
             Ok(_) => Ok(()),
         }
     })
+}
+
+/// A cutover cannot be aborted once a voter has stored it, and nobody serves until all have met.
+fn check_reached(new: &[Answer<NewServer>]) -> Result<(), Obstacle> {
+    mutant!("cutover-before-voters-have-met", return Ok(()));
+    let obstacle = new.iter().find_map(|(server, new)| {
+        let unreached = new.as_ref().ok()?.unreached?;
+        Some(Obstacle::Unreached(server.clone(), unreached))
+    });
+    obstacle.map_or(Ok(()), Err)
 }
 
 /// Checks that the old servers have no clients, and that the new servers have caught up with them.

@@ -80,6 +80,7 @@ fn an_unknown_or_truncated_state_is_never_taken_for_a_good_one() {
     for lines in [
         "Migration: following to 0x5, one of 2 new servers, and its data has diverged\n",
         "Migration: done\n",
+        "Migration cannot reach: 3 otherwise\n",
         "Migration state: stage=paused\n",
         "Migration state: stage=following zxid=0x5 servers=2\n",
         "Zookeeper version: 3.9.5-41fa1b7\n",
@@ -119,6 +120,8 @@ struct Servers {
     /// The new servers' mode, and the settings that `n2` lacks.
     mode: &'static str,
     lacks: Settings,
+    /// What the new servers state, and until when.
+    unreached: Option<(Unreached, Instant)>,
     /// The version of the old ensemble's cutover znode.
     cutover: Option<i32>,
     /// The stages after the cutover.
@@ -138,6 +141,7 @@ impl Servers {
             write_result: Ok(()),
             mode: "follower",
             lacks: Settings::default(),
+            unreached: None,
             cutover: None,
             outcome: [MIGRATED; 2],
             warnings: Vec::new(),
@@ -159,6 +163,8 @@ impl Servers {
             ("n", _) => {
                 let lines = self.new[usize::from(id) - 1].srvr_lines(ServerId(id.into()));
                 let lacks = Some(self.lacks).filter(|_| id == 2).unwrap_or_default();
+                let unreached = self.unreached.map(|(it, _)| it.srvr_line());
+                let lines = lines + &unreached.unwrap_or_default();
                 let (lacks, mode) = (lacks.srvr_line(), self.mode);
                 Ok(format!("Zxid: 0x3ed00000000\n{lines}{lacks}Mode: {mode}\n"))
             }
@@ -218,6 +224,7 @@ impl Servers {
                 Some(Output::Finished(result)) => return result.map_err(|error| error.to_string()),
                 None => {
                     now = finish.next_deadline().expect("a deadline is set");
+                    self.unreached.take_if(|(_, until)| *until <= now);
                     Input::Timeout
                 }
             };
@@ -251,6 +258,38 @@ fn the_cutover_needs_every_old_member() {
     servers.refuses(NEW, "o1,n2,o3,o4", &[], "it runs Vivarium");
     assert_eq!(servers.finish(NEW, "o1,o2,o2b,o3,o4", &[]), Ok(()));
     assert_eq!(servers.writes, [Write::Create, Write::Delete]);
+}
+
+#[test]
+fn an_unreached_voter_is_an_obstacle_only_before_the_cutover() {
+    for (unreached, reason) in [
+        (
+            Unreached::ElectionPort(ServerId(2)),
+            "2 at its election port",
+        ),
+        (Unreached::QuorumPort(ServerId(2)), "2 at its quorum port"),
+        (
+            Unreached::Login(ServerId(2)),
+            "n1 cannot authenticate to server 2",
+        ),
+    ] {
+        let mut servers = Servers::new();
+        servers.unreached = Some((unreached, Instant::from_millis(60_000)));
+        servers.refuses(NEW, OLD, &[], "nothing was changed");
+        servers.refuses(NEW, OLD, &[], reason);
+        servers.new = [READY, Stage::Bootstrapping];
+        servers.refuses(NEW, OLD, &[], "did not finish in time");
+    }
+}
+
+#[test]
+fn a_voter_that_has_just_started_causes_no_refusal() {
+    let mut servers = Servers::new();
+    servers.unreached = Some((
+        Unreached::ElectionPort(ServerId(2)),
+        Instant::from_millis(400),
+    ));
+    assert_eq!(servers.finish(NEW, OLD, &[]), Ok(()));
 }
 
 #[test]

@@ -73,6 +73,10 @@ pub(crate) struct Migrator {
     /// The open or connecting link to an old server, and that server's index.
     link: Option<(LinkId, usize)>,
     links: u64,
+    /// Whether the link is up, and the old server has sent nothing on it.
+    is_unanswered: bool,
+    /// The last old server to close such a link, unless one has answered since.
+    refused_by: Option<usize>,
     stage: Stage,
     /// When to next ask the new ensemble's members whether they have data.
     next_probe: Instant,
@@ -163,6 +167,8 @@ impl Migrator {
             observer: Observer::new(settings, now),
             link: None,
             links: 0,
+            is_unanswered: false,
+            refused_by: None,
             stage: Stage::Disconnected,
             next_probe: now + tick * PROBE_TICKS,
             probe_interval: tick * PROBE_TICKS,
@@ -212,10 +218,28 @@ impl Migrator {
     }
 
     pub(crate) fn on_link(&mut self, now: Instant, input: PeerInput<'_>) {
-        if let PeerInput::Disconnected = input {
-            self.link = None;
+        match input {
+            PeerInput::Connected => self.is_unanswered = true,
+            PeerInput::Bytes(_) => (self.is_unanswered, self.refused_by) = (false, None),
+            PeerInput::Disconnected => {
+                if let Some((_, server)) = self.link.take().filter(|_| self.is_unanswered) {
+                    self.refused_by = Some(server);
+                }
+            }
+            PeerInput::Timeout => {}
         }
         self.observer.handle(now, input);
+    }
+
+    /// Reports an old server that has turned this one away since the last call.
+    pub(crate) fn take_refusal(&mut self) -> Option<Migration> {
+        let server = self.refused_by.take().filter(|_| self.follows())?;
+        let server = self.name_of(server);
+        Some(Migration::Refused { server })
+    }
+
+    pub(crate) fn serves_old_data(&self) -> bool {
+        self.stage == Stage::Following
     }
 
     /// Whether messages for the leader go through the migrator, which forwards them to the old
@@ -482,6 +506,7 @@ impl Migrator {
         let effect = match output {
             PeerOutput::Dial { server } => {
                 self.links += 1;
+                self.is_unanswered = false;
                 // Avoids the ids of links within the new ensemble.
                 let link = LinkId(1 << 62 | self.links << 1);
                 self.link = Some((link, server));

@@ -66,6 +66,12 @@ pub enum Migration {
         /// The unreachable members.
         unreachable: Vec<ServerId>,
     },
+    /// An old server accepts this one's connections, and closes them without an answer.
+    #[non_exhaustive]
+    Refused {
+        /// Its address.
+        server: String,
+    },
 }
 
 impl Migration {
@@ -78,6 +84,7 @@ impl Migration {
             | Migration::Joining => Level::Info,
             Migration::Left { .. }
             | Migration::Unfit { .. }
+            | Migration::Refused { .. }
             | Migration::Late
             | Migration::LeftBehind { .. }
             | Migration::FirstElection { .. }
@@ -93,6 +100,12 @@ impl Migration {
                 "serves clients with the old ensemble's data; its leader is {server}"
             ),
             Migration::Left { why } => write!(f, "disconnected from the old leader: {why}"),
+            Migration::Refused { server } => write!(
+                f,
+                "the old server {server} closes this server's connections without an answer, and its \
+                 log says why; check that quorum.auth.serverRequireSasl is off there, that both agree \
+                 on sslQuorum, and that it accepts this server's certificate"
+            ),
             Migration::Unfit { why } => {
                 write!(f, "is fetching all data from the old ensemble again: {why}")
             }

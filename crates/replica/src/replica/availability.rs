@@ -2,6 +2,7 @@
 
 use super::Replica;
 use crate::advice::{advice, advice_for_first_election};
+use crate::migration::Migrator;
 use crate::notice::{Migration, Notice};
 use crate::report::Mode;
 use server_metrics::status::{Availability, Reason};
@@ -66,6 +67,9 @@ impl Replica {
 
     #[cold]
     pub(super) fn report_waiting(&mut self) {
+        if let Some(refusal) = self.migrator.as_mut().and_then(Migrator::take_refusal) {
+            self.notify(Notice::Migration(refusal));
+        }
         // A migration reports its own progress.
         if let Some(waiting) = self.waiting().filter(|it| it.need != Need::Migration) {
             self.notify(if self.begins_with_data(&waiting) {

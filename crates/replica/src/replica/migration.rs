@@ -13,10 +13,13 @@ use crate::state::DurableBase;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use apache_peer::{Input as PeerInput, Transaction};
-use ops_core::finish::{CUTOVER_ZNODE, Setting};
+use ops_core::finish::{CUTOVER_ZNODE, Setting, Unreached};
 use zab_core::io::{Input as ZabInput, Message};
 use zab_core::{LinkId, Role, Vote};
-use zk_types::{Epoch, PeerRole, Promise, SessionId, Standing, Txn, TxnHeader, Zxid, mutant};
+use zab_node::links::PeerPort;
+use zk_types::{
+    Epoch, Instant, PeerRole, Promise, SessionId, Standing, Txn, TxnHeader, Zxid, mutant,
+};
 
 impl Replica {
     /// The migration's stage as `srvr` shows it, or `None` if this server is not migrating
@@ -38,7 +41,24 @@ impl Replica {
             }
             lines += &lacks.srvr_line();
         }
+        if migrator.serves_old_data()
+            && let Some((voter, (port, is_login))) = self.links.unreached_voter()
+        {
+            let unreached = match port {
+                _ if is_login => Unreached::Login(voter),
+                PeerPort::Election => Unreached::ElectionPort(voter),
+                PeerPort::Quorum => Unreached::QuorumPort(voter),
+            };
+            lines += &unreached.srvr_line();
+        }
         Some(lines)
+    }
+
+    #[inline]
+    pub(super) fn migration_deadline(&self) -> Option<Instant> {
+        let own = self.migrator.as_ref()?.next_deadline();
+        let checks = self.links.voter_check_deadline();
+        Some(checks.map_or(own, |checks| checks.min(own)))
     }
 
     fn cutover_version(&self) -> Option<i32> {
@@ -139,6 +159,11 @@ impl Replica {
         while let Some(effect) = self.migrator.as_mut().and_then(Migrator::poll_effect) {
             self.on_migrator_effect(effect);
             self.route_and_resume();
+        }
+        match &self.migrator {
+            Some(migrator) if migrator.serves_old_data() => self.links.check_voters(self.now),
+            Some(_) => self.links.pause_voter_checks(),
+            None => {}
         }
     }
 

@@ -1,11 +1,12 @@
 //! Migration from a running Apache ensemble (`migrate.from`). Source: `operations.md` §12,
 //! `client-protocol.md` §3.3.
 
+use crate::peer_auth::rules;
 use crate::refusals::assert_explained;
 use crate::starting_over::apache_synchronisation;
 use crate::support::*;
 use apache_peer::{Kind, Packet};
-use ops_core::finish::{CUTOVER_ZNODE, NewServer, Setting};
+use ops_core::finish::{CUTOVER_ZNODE, NewServer, Setting, Stage, Unreached};
 use replica::Settings;
 use replica::io::Input;
 use std::time::Duration;
@@ -325,6 +326,89 @@ fn survivors_of_a_cutover_advise_a_replacement_and_never_init() {
     assert!(count("start an empty one") >= 4, "{texts:?}");
     assert_eq!(count("cannot tell whether"), 1, "{texts:?}");
     assert_eq!(count("vivarium init"), 0, "{texts:?}");
+}
+
+fn start_following(ensemble: &mut Ensemble, index: usize, password: &str, snapshot: &[u8]) {
+    ensemble.stop_server(index);
+    *ensemble.disk(index) = MemoryDisk::default();
+    ensemble.set_old_leader_listens(true);
+    ensemble.set_migrate_from(index);
+    ensemble.set_peer_auth(index, rules(Some(password), true));
+    ensemble.start_server(index);
+    ensemble.advance(TICK / 5);
+    ensemble.send_from_old_leader(index, snapshot);
+}
+
+/// What the first server states after following the old leader for this long.
+fn unreached_after(ensemble: &mut Ensemble, time: Duration) -> Option<Unreached> {
+    let (until, mut ping) = (ensemble.now + time, Vec::new());
+    Packet::new(Kind::Ping, Zxid::ZERO, None).write(&mut ping);
+    while ensemble.now < until {
+        ensemble.send_from_old_leader(0, &ping);
+        ensemble.advance(TICK / 2);
+    }
+    let srvr = ensemble.four_letters(0, b"srvr");
+    let (_version, rest) = srvr.split_once('\n').expect("it has lines");
+    let stated = NewServer::parse(rest).expect("it serves");
+    assert!(matches!(stated.stage, Stage::Following { .. }));
+    stated.unreached
+}
+
+#[test]
+fn a_following_voter_reports_its_peers_and_never_joins_them() {
+    let storage = Storage {
+        snapshot_txns: 100,
+        window_bytes_max: 1_000,
+    };
+    let mut ensemble = Ensemble::start(3, storage, 1);
+    let ensemble = &mut ensemble;
+    let snapshot = apache_synchronisation(ensemble.replica(0));
+    let restart = |ensemble: &mut Ensemble, index, rules| {
+        ensemble.stop_server(index);
+        ensemble.set_peer_auth(index, rules);
+        ensemble.start_server(index);
+    };
+    let (right, mut wrong) = (rules(Some("secret"), true), rules(Some("secret"), true));
+    wrong.users.values_mut().for_each(|it| it.0.push('!'));
+    restart(ensemble, 1, right.clone());
+    restart(ensemble, 2, wrong);
+    start_following(ensemble, 0, "secret", &snapshot);
+    let stated = unreached_after(ensemble, Duration::from_secs(5));
+    assert_eq!(stated, Some(Unreached::Login(ServerId(3))));
+
+    ensemble.stop_server(1);
+    let stated = unreached_after(ensemble, TICK * 3);
+    assert_eq!(stated, Some(Unreached::ElectionPort(ServerId(2))));
+
+    // The other two have data and a leader, and the pause after the login ends at once.
+    ensemble.start_server(1);
+    restart(ensemble, 2, right);
+    assert_eq!(unreached_after(ensemble, Duration::from_secs(2)), None);
+    assert_eq!(unreached_after(ensemble, TICK * 10), None);
+
+    ensemble.stop_server(1);
+    ensemble.stop_server(0);
+    start_following(ensemble, 2, "wrong", &[]);
+    start_following(ensemble, 0, "wrong", &snapshot);
+    unreached_after(ensemble, Duration::from_secs(130));
+    // At 0, 8, 24, 56 and 116 s.
+    assert_eq!(ensemble.accepted_links(2), 5);
+}
+
+#[test]
+fn only_an_old_server_that_accepts_and_closes_is_reported_as_refusing() {
+    for (mut migrating, reports) in [
+        (Migrating::dial(Settings::from(config())), 1),
+        (Migrating::start(), 0),
+    ] {
+        let server = &mut migrating.server;
+        let link = server.dialled.expect("it has dialled");
+        server.input(Input::PeerClosed { link });
+        server.advance(Duration::from_secs(30));
+        let texts = server.notices.iter().map(ToString::to_string);
+        let texts = texts.filter(|it| it.contains("old:2888") && it.contains("serverRequireSasl"));
+        assert_eq!(texts.count(), reports);
+    }
 }
 
 #[test]

@@ -13,7 +13,7 @@ fn credentials(password: &str) -> (String, Password) {
     ("zk".to_owned(), Password(password.to_owned()))
 }
 
-fn rules(login: Option<&str>, required: bool) -> PeerAuthRules {
+pub(crate) fn rules(login: Option<&str>, required: bool) -> PeerAuthRules {
     let mut rules = PeerAuthRules::default();
     rules.users = [credentials("secret")].into();
     rules.login = login.map(credentials);

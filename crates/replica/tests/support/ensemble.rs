@@ -275,6 +275,11 @@ impl Ensemble {
             .expect("it has an outcome")
     }
 
+    /// How many links a server has accepted since its start.
+    pub(crate) fn accepted_links(&self, index: usize) -> u64 {
+        self.servers[index].accepted
+    }
+
     pub(crate) fn is_running(&self, index: usize) -> bool {
         self.servers[index].replica.is_some()
     }

@@ -104,13 +104,15 @@ fn execute(request: Output, transport: &Transport, auth: &[String]) -> Input {
 
 fn identify(transport: &Transport, server: &str, auth: &[String]) -> Result<Identity, String> {
     // Retry without credentials, which are never sent in plain text if TLS was requested and are
-    // rarely needed here.
-    let client = transport
-        .connect_to_either(server, auth)
-        .or_else(|why| match auth {
-            [] => Err(why),
-            _ => transport.connect_to_either(server, &[]).map_err(|_| why),
-        })?;
+    // rarely needed here. An Apache server with Kerberos accepts no password.
+    let client = transport.connect_to_either(server, auth).or_else(|why| {
+        let anonymous = transport.without_login();
+        if anonymous.is_none() && auth.is_empty() {
+            return Err(why);
+        }
+        let transport = anonymous.as_ref().unwrap_or(transport);
+        transport.connect_to_either(server, &[]).map_err(|_| why)
+    })?;
     let session = client.session().id;
     let request = client.get_data("/zookeeper/config");
     let config = response::within(&client, response::timeout(&client), request)?;
@@ -153,6 +155,11 @@ fn write_cutover_znode(
     });
     match result {
         Ok(Err(error)) if error.code() == Some(ErrorCode::NoAuth) => Err(WriteError::NoAuth),
+        Ok(Err(error)) if error.code() == Some(ErrorCode::SessionClosedRequireSaslAuth) => {
+            let why = "the server requires authentication; pass --user and --password-file for SASL, or else \
+                       --auth or --cert";
+            Err(WriteError::NoSession(why.to_owned()))
+        }
         // `Finish` learns whether the write took effect by polling the servers.
         Ok(_) | Err(_) => Ok(()),
     }

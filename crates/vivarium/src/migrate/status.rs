@@ -58,6 +58,9 @@ pub(super) fn table(arguments: &MigrateArguments, transport: &Transport) -> Stri
 fn notes(new: &States<NewServer>) -> String {
     let (mut text, mut named) = (String::new(), Settings::default());
     for (server, new) in new {
+        if let Some(unreached) = new.as_ref().ok().and_then(|new| new.unreached) {
+            text += &format!("\nWARNING: `finish` will refuse, because {server} {unreached}.\n");
+        }
         for setting in new.iter().flat_map(|new| new.lacks.iter()) {
             if named.insert(setting) {
                 text += &format!(
@@ -68,6 +71,11 @@ fn notes(new: &States<NewServer>) -> String {
         }
     }
     let stages = || new.iter().flat_map(|(_, new)| new).map(|new| new.stage);
+    if stages().any(|stage| stage == Stage::Disconnected) {
+        text += "\nIf a server keeps looking for the old leader, read its log and that leader's. Check migrate.from, \
+                 the firewall, sslQuorum and the certificates, and that quorum.auth.serverRequireSasl is off on the \
+                 old servers.\n";
+    }
     if stages().any(|stage| stage == Stage::Unknown)
         && !stages().any(|stage| matches!(stage, Stage::Bootstrapping | Stage::Migrated { .. }))
     {
@@ -85,6 +93,9 @@ pub(super) fn json(arguments: &MigrateArguments, transport: &Transport) -> Value
             let mut row = stage_json(&server, new.stage);
             if new.lacks != Settings::default() {
                 row["lacks"] = new.lacks.iter().map(Setting::name).collect();
+            }
+            if let Some(unreached) = new.unreached {
+                row["unreached"] = unreached.to_string().into();
             }
             row
         }

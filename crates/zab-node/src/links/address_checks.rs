@@ -56,6 +56,7 @@ impl Links {
         self.close(id);
         if reply.hello.sender == to && self.check_history(reply).is_ok() {
             self.address_checks.pending.remove(&id);
+            self.note_check_answered(id);
         }
     }
 

@@ -120,6 +120,7 @@ impl Links {
 
     /// Notes what a handshake shows even if its sender is refused. The decision reads none of it.
     fn learn_from(&mut self, handshake: &Handshake) {
+        self.recheck_restarted_voter(handshake);
         if is_callback(handshake) || handshake.hello.port == PortKind::Quorum {
             self.confirm_reachability();
         }

@@ -53,6 +53,10 @@ impl MeshPeer {
             refusal: None,
         }
     }
+
+    pub(super) fn stop_redialling(&mut self) {
+        (self.unsent, self.redial_at) = (None, None);
+    }
 }
 
 impl Links {

@@ -15,7 +15,7 @@ use crate::handle::Handle;
 use crate::host::{Host, context};
 use crate::migration::apache::Apache;
 use ops_core::finish::{Error, Obstacle};
-use sim_core::internal::{Micros, Node, Resolution, Rng, SocketEvent, Survival};
+use sim_core::internal::{Dials, Micros, Node, Resolution, Rng, SocketEvent, Survival};
 use sim_model::collections::SortedMap;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
@@ -80,6 +80,9 @@ impl Operator {
 
     pub(super) fn begin(&mut self, apache: &Apache, cx: &mut Handle<'_>) {
         cx.env.net.up(self.node, 1);
+        if let Some(port) = self.setup.firewall {
+            cx.env.net.dials(0, 1, port, Dials::Refused);
+        }
         if self.setup.has_served {
             let at = self.tick * 4 + self.rng.below(cx.env.settings.faults_end / 3);
             return cx.env.queue.after(at, OperatorEvent::EndTrial.into());
@@ -110,8 +113,16 @@ impl Operator {
 
     pub(super) fn heal(&mut self, cx: &mut Handle<'_>) {
         (self.makes_mistakes, self.will_abort) = (false, false);
+        self.open_firewall(cx);
         self.point_all_at_new(cx);
         cx.env.queue.after(0, OperatorEvent::Run.into());
+    }
+
+    fn open_firewall(&mut self, cx: &mut Handle<'_>) {
+        if let Some(port) = self.setup.firewall.take() {
+            note("opens the firewall", cx);
+            cx.env.net.dials(0, 1, port, Dials::Accepted);
+        }
     }
 
     pub(super) fn on_event(
@@ -268,6 +279,11 @@ impl Operator {
         let result = command.advance(self.node, apache, &mut self.rng, cx)?;
         let names_all = command.names_all_new_servers;
         if command.has_requested_cutover {
+            Rule::VotersHaveMet.checked();
+            if self.setup.firewall.is_some() {
+                let seen = "migrate finish requests the cutover, and a firewall keeps s1 from s2";
+                return Err(Rule::VotersHaveMet.violated(seen));
+            }
             // A client between two connections is invisible to the command, and would lose its
             // writes.
             self.point_all_at_new(cx);
@@ -285,6 +301,9 @@ impl Operator {
                 }
             }
             Err(error) => note(&format!("reads: {error}"), cx),
+        }
+        if let Err(Error::Refused(Obstacle::Unreached(..))) = result {
+            self.open_firewall(cx);
         }
         if names_all
             && matches!(result, Err(Error::CannotTell(Obstacle::NotMigrating(_))))

@@ -3,6 +3,7 @@
 
 use crate::names::Machine;
 use serde::{Deserialize, Serialize};
+use sim_core::internal::Port;
 
 /// The voters of the old ensemble.
 pub const VOTERS: usize = 3;
@@ -28,6 +29,9 @@ pub struct Setup {
     /// had a leader. They then keep their own data, and nothing is ever migrated.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_served: bool,
+    /// The second server's port that refuses the first, until `migrate finish` reports that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub firewall: Option<Port>,
 }
 
 /// The version of Apache ZooKeeper.
@@ -73,8 +77,9 @@ impl Setup {
         } else {
             ""
         };
+        let firewall = self.firewall.map_or("", |_| ", with a firewall");
         format!(
-            "migration from {} Apache {release} servers{down}{aborts}{served}",
+            "migration from {} Apache {release} servers{down}{aborts}{served}{firewall}",
             self.servers()
         )
     }

@@ -355,6 +355,9 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
         NoOldMembers M5 Safety "no old members"
             "after the cutover no server lists the old ensemble's members"
             "every step: `/zookeeper/config`";
+        VotersHaveMet M6 Safety "voters have met"
+            "the cutover is not requested while a firewall separates two new voters"
+            "every request";
     }
     Recipes {
         MutualExclusion R1 Safety "mutual exclusion"

@@ -6,7 +6,7 @@ use crate::fault::FaultKind;
 use crate::options::Profile;
 use crate::settings::Settings;
 use crate::settings::migration::{Release, Setup, VOTERS};
-use sim_core::internal::Rng;
+use sim_core::internal::{Port, Rng};
 
 /// A short run with the sizes and faults of `lite`. Features that an Apache leader would have to
 /// take part in keep their defaults.
@@ -22,7 +22,7 @@ pub(super) fn settings(seed: u64) -> Settings {
     let has_served = !is_fault_free
         && lite.servers - lite.observers > 1
         && Rng::new(seed, Stream::Migration, 3).percent(12);
-    let setup = Setup {
+    let mut setup = Setup {
         release: if is_3_4 { Release::V3_4 } else { Release::V3_9 },
         observers,
         allows_all_words: is_3_4 || rng.percent(50),
@@ -30,7 +30,13 @@ pub(super) fn settings(seed: u64) -> Settings {
         aborts: !is_fault_free && rng.percent(25) && !has_served,
         phrases_only: rng.percent(20),
         has_served,
+        firewall: None,
     };
+    // Faults could open the firewall, or keep a server from completing an attempt to cross it.
+    if is_fault_free && !setup.phrases_only && lite.servers - lite.observers > 1 {
+        let ports = [None, Some(Port::Election), Some(Port::Quorum)];
+        setup.firewall = Rng::new(seed, Stream::Migration, 4).pick(&ports);
+    }
     let tick = if lite.has_defaults {
         lite.tick
     } else {
