@@ -106,7 +106,7 @@ impl Tokens<'_> {
         let class = match self.next()? {
             Some(Token::Word(class)) => class,
             Some(Token::Punct('}')) => return Ok(None),
-            _ => return Err(self.expected("a login module")),
+            _ => return Err(self.expected("a login module, or `};` at the end of the section")),
         };
         let flag = self.word("required, requisite, sufficient or optional")?;
         let flags = ["required", "requisite", "sufficient", "optional"];
@@ -255,6 +255,12 @@ mod tests {
         assert_eq!(password(r#"\\d\"\q\t"#), "\\d\"q\t");
         assert_eq!(password(r"\101\1018\777\8"), "AA8?78");
         assert_eq!(password("it's"), "it's");
+    }
+
+    #[test]
+    fn an_unclosed_section_asks_for_its_brace() {
+        let error = parse_jaas("Server {\n a.B required;\n").unwrap_err();
+        assert!(error.to_string().contains("`};`"), "{error}");
     }
 
     #[test]
