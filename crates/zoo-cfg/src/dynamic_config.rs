@@ -10,7 +10,7 @@ use crate::{Property, decode, parse_properties};
 use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use zk_types::{Member, Membership, ServerId};
+use zk_types::{ClientAddress, Member, Membership, ServerId, is_wildcard_host};
 
 pub use shell_core::durable::{replace, sync_directory_of};
 
@@ -31,7 +31,7 @@ pub fn write_members(
     let properties = parse_properties(&before).map_err(io::Error::other)?;
     // The file may have passwords.
     let permissions = fs::metadata(file)?.permissions();
-    let former = former_line(&properties, me);
+    let mut former = former_line(&properties, me);
     let left_out = (!is_member).then_some(me);
     replace(&dynamic, lines(members, left_out).as_bytes(), &permissions)?;
     if !properties
@@ -41,6 +41,7 @@ pub fn write_members(
         replace(&with_suffix(file, ".bak"), &before, &permissions)?;
     }
     let own = members.get(me);
+    let unlisted = (former.as_mut()).and_then(|former| take_unlisted_tls_port(former, own));
     let must_move = |property: &&Property| must_move(property, [own, former.as_ref()]);
     let moved: Vec<usize> = properties
         .iter()
@@ -52,6 +53,15 @@ pub fn write_members(
     let mut after = without_properties(&text, &moved);
     if after.last().is_some_and(|byte| *byte != b'\n') {
         after.push(b'\n');
+    }
+    if let Some(address) = unlisted {
+        let has = |key| (properties.iter()).any(|it| it.key == key && !is_empty_host(&it.value));
+        if !has("secureClientPort") {
+            writeln!(after, "secureClientPort={}", address.port)?;
+        }
+        if !has("secureClientPortAddress") && !is_wildcard_host(&address.host) {
+            writeln!(after, "secureClientPortAddress={}", address.host)?;
+        }
     }
     if let Some(own) = own.filter(|_| !is_member) {
         writeln!(after, "{NON_MEMBER_KEY}{me}={own}")?;
@@ -80,7 +90,19 @@ fn former_line(properties: &[Property], me: ServerId) -> Option<Member> {
         ),
         None => value(properties, &key),
     };
-    Member::parse(with_client_hosts(&line?).trim_end_matches([';', ' '])).ok()
+    let line = line.or_else(|| value(properties, &format!("{NON_MEMBER_KEY}{me}")))?;
+    Member::parse(with_client_hosts(&line).trim_end_matches([';', ' '])).ok()
+}
+
+/// Takes the TLS port out of the former line if it stays in use, but the new line `own` does not
+/// mark it as TLS. `secureClientPort` must then name it, or the next start would accept plaintext
+/// there.
+fn take_unlisted_tls_port(former: &mut Member, own: Option<&Member>) -> Option<ClientAddress> {
+    let client = own.and_then(|own| own.client.as_ref());
+    let is_listed = own.is_some_and(|own| own.secure_client.is_some());
+    let stays = |tls: &mut ClientAddress| !is_listed && client.is_none_or(|it| it.port == tls.port);
+    let tls = former.secure_client.take_if(stays)?;
+    Some(client.cloned().unwrap_or(tls))
 }
 
 /// Whether a property must leave the main file: it describes the membership, or may contradict the

@@ -120,6 +120,25 @@ impl EncryptionSettings {
         })
     }
 
+    /// Returns a warning if the settings read as if plaintext were accepted and it is not, or the
+    /// reverse.
+    pub(crate) fn plaintext_warning(&self, settings: &Settings, port: u16) -> Option<Warning> {
+        let clients = self.clients.as_ref()?;
+        let is_unified = settings.is_on("client.portUnification") == Some(true);
+        if is_unified && clients.client_port == Accepts::Tls {
+            return Some(Warning::actionable(format!(
+                "client.portUnification has no effect: port {port} is the secureClientPort, which accepts only \
+                 TLS; remove client.portUnification, or name the port only as clientPort to accept plaintext too"
+            )));
+        }
+        (port == 0 && clients.secure_port.is_some()).then(|| {
+            Warning::actionable(
+                "clientPort=0 opens a plaintext port with a random number beside the TLS port; to accept only \
+                 TLS, remove clientPort",
+            )
+        })
+    }
+
     /// Returns a warning if client certificates are requested but there is no trust store.
     pub(crate) fn trust_store_warning(&self) -> Option<Warning> {
         TlsWarning::for_clients(&self.clients.as_ref()?.options).map(|_| {
@@ -214,12 +233,13 @@ fn client_tls(settings: &Settings, has_plain_port: bool) -> Result<Option<Client
     } else {
         None
     };
-    let client_port = if settings.is_on("client.portUnification") == Some(true) {
-        Accepts::Both
-    } else if has_plain_port {
-        Accepts::Plain
-    } else {
+    // Unification left on after a move to TLS must not admit clients without a certificate.
+    let client_port = if !has_plain_port {
         Accepts::Tls
+    } else if settings.is_on("client.portUnification") == Some(true) {
+        Accepts::Both
+    } else {
+        Accepts::Plain
     };
     Ok(Some(ClientTls {
         options: options(settings, "ssl.")?,

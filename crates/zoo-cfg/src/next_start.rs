@@ -157,6 +157,35 @@ mod tests {
     }
 
     #[test]
+    fn a_tls_port_that_becomes_the_client_port_of_its_line_stays_tls() {
+        let (home, me) = (tempfile::tempdir().unwrap(), ServerId(1));
+        let (file, data) = (home.path().join("zoo.cfg"), home.path().display());
+        let lines = |own| format!("server.1=a:8:9{own}\nserver.2=b:8:9\nserver.3=c:8:9\n");
+        fs::write(home.path().join("myid"), "1").unwrap();
+        for (keys, endings, host) in [
+            ("", &[";;2", ";2"][..], None),
+            ("", &[";1;2", ";2", ";2"], None),
+            ("", &[";;2", "", ";2"], None),
+            ("", &[";;[::1]:2", ";[::1]:2"], Some("::1")),
+            (SECURE, &[";;2", ";2"], Some("127.0.0.1")),
+            ("secureClientPort=2", &[";;2", ";;2", ";2"], None),
+        ] {
+            for is_member in [true, false] {
+                let first = lines(endings[0]);
+                fs::write(&file, format!("dataDir={data}\n{keys}\n{first}")).unwrap();
+                for (version, ending) in endings.iter().enumerate().skip(1) {
+                    let members =
+                        Membership::parse(&format!("{}version={version}", lines(*ending)));
+                    write_members(&file, me, &members.unwrap(), is_member).unwrap();
+                }
+                let next = NextStart::read(&file, me).unwrap();
+                let only_tls = (None, Some((host.map(str::to_owned), 2)));
+                assert_eq!((next.plain, next.secure), only_tls, "{endings:?}");
+            }
+        }
+    }
+
+    #[test]
     fn a_port_that_stays_or_narrows_gives_no_warning() {
         for (keys, before, after) in [
             (PLAIN, "", ""),

@@ -97,6 +97,31 @@ fn a_line_with_the_port_for_tls_opens_none_for_plain_text() {
 }
 
 #[test]
+fn unification_spares_the_tls_port_and_misleading_ports_are_a_warning() {
+    let unified = "client.portUnification";
+    for (line, is_unified, accepts, subject) in [
+        ("", false, Accepts::Tls, None),
+        ("", true, Accepts::Tls, Some(unified)),
+        ("server.1=a:1:2;2281", true, Accepts::Tls, Some(unified)),
+        ("server.1=a:1:2;2181", true, Accepts::Both, None),
+        ("clientPort=2181", true, Accepts::Both, None),
+        ("clientPort=0", false, Accepts::Plain, Some("clientPort=0")),
+    ] {
+        let file = format!(
+            "dataDir=/d\nsecureClientPort=2281\nssl.keyStore.location=/k.jks\n{unified}={is_unified}\n{line}"
+        );
+        let (config, _) = load(&file, &[]);
+        let properties = parse_properties(file.as_bytes()).unwrap();
+        let (settings, _) = Settings::resolve(&properties, &[]).unwrap();
+        let built = EncryptionSettings::build(&settings, &config).unwrap();
+        let warning = built.plaintext_warning(&settings, config.client_port);
+        let first_word = warning.as_ref().and_then(|it| it.text.split(' ').next());
+        assert_eq!(first_word, subject, "{file}");
+        assert_eq!(built.clients.unwrap().client_port, accepts, "{file}");
+    }
+}
+
+#[test]
 fn client_certificates_without_a_trust_store_are_a_warning() {
     let file =
         "dataDir=/data\nclientPort=2181\nsecureClientPort=2281\nssl.keyStore.location=/k.jks\n";

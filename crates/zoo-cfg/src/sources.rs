@@ -143,6 +143,7 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
         listed_members(&settings, &read, &mut warnings).map_err(invalid)?
     };
     let encryption = EncryptionSettings::build(&settings, &server).map_err(invalid)?;
+    warnings.extend(encryption.plaintext_warning(&settings, server.client_port));
     warnings.extend(encryption.trust_store_warning());
     warnings.extend(encryption.peer_trust_warning());
     let (peer_auth, peer_kerberos) = peer_auth_rules(&settings, &read).map_err(invalid)?;

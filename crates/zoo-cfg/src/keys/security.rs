@@ -175,7 +175,7 @@ pub(super) const TLS: Topic = Topic {
         file_only(
             "secureClientPort",
             "none",
-            "Client port for TLS. Makes `clientPort` optional.",
+            "TLS-only client port. Makes `clientPort` optional.",
         ),
         file_only(
             "secureClientPortAddress",
