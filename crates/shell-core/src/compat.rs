@@ -176,6 +176,8 @@ pub enum Report {
     UnsafeTls(crate::TlsWarning),
     /// See [`ServerEvent::ApacheDataIgnored`].
     ApacheDataIgnored(std::path::PathBuf),
+    /// See [`ServerEvent::Port`].
+    Port(replica::ListenAddress, crate::Accepts),
 }
 
 /// Receives the reports of one server, on the server's thread. Must not block.
@@ -210,6 +212,7 @@ impl fmt::Display for Report {
             Report::Certificates(outcome) => event::certificates(f, outcome),
             Report::Stopping => ServerEvent::Stopping.fmt(f),
             Report::UnsafeTls(warning) => warning.fmt(f),
+            Report::Port(port, accepts) => ServerEvent::Port(*port, *accepts).fmt(f),
             Report::ApacheDataIgnored(directory) => {
                 ServerEvent::ApacheDataIgnored(directory.clone()).fmt(f)
             }
@@ -238,6 +241,7 @@ impl From<Report> for ServerEvent {
             Report::Certificates(outcome) => ServerEvent::Certificates(outcome),
             Report::Stopping => ServerEvent::Stopping,
             Report::UnsafeTls(warning) => ServerEvent::UnsafeTls(warning),
+            Report::Port(port, accepts) => ServerEvent::Port(port, accepts),
             Report::ApacheDataIgnored(directory) => ServerEvent::ApacheDataIgnored(directory),
         }
     }
@@ -266,6 +270,7 @@ impl From<ServerEvent> for Report {
             ServerEvent::Certificates(outcome) => Report::Certificates(outcome),
             ServerEvent::Stopping => Report::Stopping,
             ServerEvent::UnsafeTls(warning) => Report::UnsafeTls(warning),
+            ServerEvent::Port(port, accepts) => Report::Port(port, accepts),
             ServerEvent::ApacheDataIgnored(directory) => Report::ApacheDataIgnored(directory),
         }
     }

@@ -1,8 +1,8 @@
 //! Events that a server reports to its operator.
 
 use crate::io::Listener;
-use crate::ports::BindError;
-use replica::{Level, PeerPort, is_old_server};
+use crate::ports::{Accepts, BindError};
+use replica::{Level, ListenAddress, PeerPort, PortRole, is_old_server};
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
@@ -59,6 +59,8 @@ pub enum ServerEvent {
     /// This directory has files of Apache ZooKeeper that were not imported. The server uses its own
     /// data. Reported at the first start that finds them.
     ApacheDataIgnored(std::path::PathBuf),
+    /// One of the server's ports, and what it accepts. Reported at the start, before it listens.
+    Port(ListenAddress, Accepts),
 }
 
 /// Receives the events of one server, in the server loop. It must not block.
@@ -78,7 +80,9 @@ impl ServerEvent {
             ServerEvent::Finding(finding) => finding_level(finding),
             // Expected: only the old ensemble's leader accepts learners.
             ServerEvent::DialFailed { peer, .. } if is_old_server(*peer) => Level::Debug,
-            ServerEvent::DialFailed { .. } | ServerEvent::Stopping => Level::Info,
+            ServerEvent::DialFailed { .. } | ServerEvent::Stopping | ServerEvent::Port(..) => {
+                Level::Info
+            }
             ServerEvent::AcceptFailed(_)
             | ServerEvent::PeerTooSlow(_)
             | ServerEvent::NotRecorded(_)
@@ -138,6 +142,15 @@ impl fmt::Display for ServerEvent {
                 directory.display()
             ),
             ServerEvent::Stopping => f.write_str("the server is stopping"),
+            ServerEvent::Port(port, accepts) => {
+                let name = match port.role {
+                    PortRole::Quorum => "quorum",
+                    PortRole::Election => "election",
+                    PortRole::Observer => "observer",
+                    PortRole::Client | PortRole::SecureClient | _ => "client",
+                };
+                write!(f, "{name} port {} accepts {accepts}", port.address)
+            }
         }
     }
 }

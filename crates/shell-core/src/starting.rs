@@ -59,6 +59,9 @@ impl ServerSettings {
         all.extend(
             more.map(|(which, address)| Port::unbound(which, address).accepting(peer_ports_accept)),
         );
+        for port in &all {
+            self.report(ServerEvent::Port(port.listen_address(), port.accepts()));
+        }
         self.replica.listen = all.iter().map(Port::listen_address).collect();
         self.replica.listen_backlog = Some(self.backlog);
         Ok(Ports {
