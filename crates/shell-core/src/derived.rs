@@ -46,6 +46,7 @@ impl ServerSettings {
             let addresses = members.iter().flat_map(|(_, member)| &member.addresses);
             let hosts: Vec<String> = addresses.map(|address| address.host.clone()).collect();
             warnings.extend(TlsWarning::for_hosts(peers, &hosts));
+            warnings.extend(TlsWarning::for_usage(peers));
         }
         warnings
     }

@@ -32,6 +32,13 @@ pub enum TlsWarning {
          `check_peer_host` if that CA signs for this ensemble alone"
     )]
     PeerHostsUnverified,
+    /// Peers refuse this server's certificate. Also reported after a reload, because the open
+    /// connections hide that until the next election.
+    #[error(
+        "other servers will refuse this server's certificate, so the next election may fail: its extended key \
+         usage needs both serverAuth and clientAuth; replace the certificate"
+    )]
+    WrongKeyUsage,
 }
 
 #[cfg(feature = "tls")]
@@ -51,6 +58,12 @@ impl TlsWarning {
             (None, true) => Some(TlsWarning::SystemAdmitsPeers),
             (None, false) => Some(TlsWarning::NoPeerTrusted),
         }
+    }
+
+    /// The warning about the certificate that this server shows its peers.
+    #[doc(hidden)]
+    pub fn for_usage(peers: &crate::PeerEncryption) -> Option<TlsWarning> {
+        (!peers.acceptor().has_usage_for_peers()).then_some(TlsWarning::WrongKeyUsage)
     }
 
     /// The warning about the hosts of peers, in an ensemble with these hosts. There is none if

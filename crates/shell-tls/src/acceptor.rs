@@ -7,6 +7,7 @@ use mio::net::TcpStream;
 use mio::{Events, Interest, Poll, Token, Waker};
 use shell_core::{
     Accepts, ClientEncryption, Clock, Incoming, Listener, Mailbox, PeerEncryption, ServerEvent,
+    TlsWarning,
 };
 use std::collections::BTreeMap;
 use std::io;
@@ -142,6 +143,11 @@ impl Worker {
             if reload_due <= now {
                 if let Some(outcome) = self.certificates.reload() {
                     self.mailbox.report(ServerEvent::Certificates(outcome));
+                    if let Certificates::Peers(peers, _) = &self.certificates
+                        && let Some(warning) = TlsWarning::for_usage(peers)
+                    {
+                        self.mailbox.report(ServerEvent::UnsafeTls(warning));
+                    }
                 }
                 reload_due = now + RELOAD_INTERVAL;
             }

@@ -172,6 +172,16 @@ impl Acceptor {
         Arc::make_mut(&mut self.loaded).options.admits_new_peers = false;
     }
 
+    /// Whether a peer with the same options accepts the key usage of one of our certificates.
+    #[doc(hidden)]
+    pub fn has_usage_for_peers(&self) -> bool {
+        let mut own = self.loaded.local_certs.iter().flat_map(|it| it.leaves());
+        own.any(|leaf| match &self.loaded.trust {
+            Some(trust) => trust.allows_usage(&leaf),
+            None => leaf.allows(Purpose::Server),
+        })
+    }
+
     /// The rustls configuration, for use with an adapter such as `tokio-rustls`.
     pub fn config(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.config)

@@ -89,6 +89,11 @@ impl LocalCerts {
         suitable.any(|it| it.names.matches(host))
     }
 
+    /// The certificate of each entry, without its issuers.
+    pub(crate) fn leaves(&self) -> impl Iterator<Item = Certificate<'_>> {
+        (self.0.iter()).flat_map(|it| Certificate::parse(&it.key.cert[0]))
+    }
+
     fn best(&self, now: u64) -> &Candidate {
         self.highest_ranked(|it| {
             (

@@ -93,8 +93,7 @@ impl PeerVerifier {
         if self.revoked.contains(&leaf) {
             return Err(Rejection::Revoked);
         }
-        let is_trusted = self.trusted.iter().any(|der| der == leaf.der);
-        if is_trusted {
+        if self.trusts_directly(&leaf) {
             let period = leaf.period().map_err(Rejection::Invalid)?;
             if now.as_secs() < *period.start() {
                 return Err(Rejection::NotYetValid);
@@ -114,18 +113,24 @@ impl PeerVerifier {
                 verified => verified?,
             }
         }
-        // Like Java, skip the key usage check for a directly trusted certificate, unless it claims
-        // to be a quorum peer.
-        let purpose = self.policy.purpose;
-        let is_allowed = match (is_trusted, purpose) {
+        match self.allows_usage(&leaf) {
+            true => Ok(leaf),
+            false => Err(Rejection::WrongPurpose(self.policy.purpose)),
+        }
+    }
+
+    /// Like Java, skips the key usage check for a directly trusted certificate, unless it claims to
+    /// be a quorum peer.
+    pub(crate) fn allows_usage(&self, leaf: &Certificate<'_>) -> bool {
+        match (self.trusts_directly(leaf), self.policy.purpose) {
             (true, Purpose::QuorumPeer) => leaf.allows(Purpose::Server),
             (true, Purpose::Server | Purpose::Client) => true,
-            (false, _) => leaf.allows(purpose),
-        };
-        match is_allowed {
-            true => Ok(leaf),
-            false => Err(Rejection::WrongPurpose(purpose)),
+            (false, purpose) => leaf.allows(purpose),
         }
+    }
+
+    fn trusts_directly(&self, leaf: &Certificate<'_>) -> bool {
+        self.trusted.iter().any(|der| der == leaf.der)
     }
 }
 

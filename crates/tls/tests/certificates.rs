@@ -92,6 +92,29 @@ fn a_server_picks_the_key_that_may_serve() {
     connect(&client.unwrap(), &server.unwrap()).unwrap();
 }
 
+#[test]
+fn a_server_knows_whether_peers_accept_its_key_usage() {
+    use ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
+    let pki = Pki::new();
+    for usages in [
+        &[][..],
+        &[ServerAuth],
+        &[ClientAuth],
+        &[ServerAuth, ClientAuth],
+    ] {
+        let mut params = leaf("localhost", 2);
+        params.extended_key_usages = usages.to_vec();
+        let own = pki.issue(params);
+        for trusted in [&pki.root.chain, &own.chain] {
+            let trusted = pki.write("trusted.pem", trusted);
+            let options = options(&pki.write("own.pem", own.store()), &trusted);
+            let server = Acceptor::for_peers(&options).unwrap();
+            let outcome = connect(&Connector::for_peers(&options).unwrap(), &server);
+            assert_eq!(server.has_usage_for_peers(), outcome.is_ok(), "{usages:?}");
+        }
+    }
+}
+
 fn options(own: &Path, trusted: &Path) -> TlsOptions {
     let mut options = TlsOptions::default();
     options.key_store = Some(Store::new(own));

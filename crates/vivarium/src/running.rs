@@ -9,7 +9,9 @@ use crate::notices;
 use crate::outcome::ServeError;
 use crate::version;
 use ::kerberos::KerberosError;
-use shell_std::{BoundPort, DataDirectories, EventSink, PeerListen, ServerEvent, ServerSettings};
+use shell_std::{
+    BoundPort, DataDirectories, EventSink, PeerListen, ServerEvent, ServerSettings, TlsWarning,
+};
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpListener, ToSocketAddrs};
 use std::num::NonZeroUsize;
@@ -121,7 +123,7 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
     let mut next_sink = settings.events;
     settings.events = Box::new(move |event| {
         // The log has these already, with the keys of the config file.
-        if !matches!(event, ServerEvent::UnsafeTls(_)) {
+        if !matches!(event, ServerEvent::UnsafeTls(it) if *it != TlsWarning::WrongKeyUsage) {
             next_sink(event);
         }
     });
