@@ -160,6 +160,13 @@ fn a_server_without_a_quorum_is_live_and_not_ready() {
 }
 
 #[test]
+fn the_kerberos_replay_cache_is_on_a_writable_volume_of_the_manifest() {
+    let read = |file| fs::read_to_string(format!("{PACKAGING}/{file}")).unwrap();
+    assert!(read("container/Dockerfile").contains("\nENV KRB5RCACHEDIR=/tmp\n"));
+    assert!(read("kubernetes/vivarium.yaml").contains("mountPath: /tmp }"));
+}
+
+#[test]
 fn the_manifest_uses_the_image_that_the_dockerfile_says_to_build() {
     let image = concat!("localhost/vivarium:", env!("CARGO_PKG_VERSION"));
     for (file, before) in [

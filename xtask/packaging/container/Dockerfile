@@ -25,6 +25,8 @@ RUN for link in /entrypoint.sh /run.sh; do ln -s /docker-entrypoint.sh $link; do
     && ln -s /usr/bin /opt/bitnami/zookeeper/bin
 # For programs that run beside the server, as `docker exec NAME zkServer.sh status` does.
 ENV ZOO_CONF_DIR=/conf
+# Kerberos refuses every ticket if it cannot write its replay cache, and /var/tmp may be on a read-only root.
+ENV KRB5RCACHEDIR=/tmp
 # A number, because Kubernetes cannot check runAsNonRoot for a name.
 USER 1000:1000
 VOLUME /data
