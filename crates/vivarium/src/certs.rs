@@ -96,6 +96,7 @@ fn next_steps(made: &[PathBuf], server: &Path, client: &Path, authority: &Path) 
          ssl.quorum.keyStore.location={own}\n\
          ssl.quorum.trustStore.location={trusted}\n\
          ssl.quorum.hostnameVerification=true\n\n\
+         To accept only TLS, remove clientPort, and end each server.N line with `;2281`.\n\n\
          A client connects with:\n\n\
          vivarium shell -s HOST:2281 --ca {} --cert {}\n",
         made.join(", "),

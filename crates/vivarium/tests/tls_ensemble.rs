@@ -1,7 +1,7 @@
 //! Three servers that change to TLS among themselves, and then to certificates of another
 //! authority, while a client keeps its session.
 
-use crate::support::{Process, TestDir, free_ports};
+use crate::support::{Process, TestDir, free_ports, run, shell};
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -159,4 +159,63 @@ fn by_default_only_a_server_certificate_for_a_members_host_joins() {
     assert!(!first.standard_error().contains("serves clients"));
     let _second = start(2, &member);
     first.wait_for_log("serves clients");
+
+    let warning = "will refuse this server's certificate";
+    assert!(!first.standard_error().contains(warning));
+    fs::rename(authority.issue_to_client("renewed", 1).unwrap(), &member).unwrap();
+    first.wait_for_log(warning);
+    first.stop();
+    let (mut restarted, _home) = start(1, &member);
+    restarted.wait_for_log(warning);
+}
+
+#[test]
+fn the_manuals_tls_only_ensemble_has_no_plaintext_port() {
+    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/security.md");
+    let page = fs::read_to_string(page).unwrap();
+    let (_, section) = page.split_once("# A TLS-only ensemble\n").unwrap();
+    let (_, block) = section.split_once("```properties\n").unwrap();
+    let (block, _) = block.split_once("```").unwrap();
+
+    let folder = tempfile::tempdir().unwrap();
+    let authority = Authority::open(folder.path()).unwrap();
+    let [own, client, ca] = [
+        authority.issue(&["127.0.0.1"], 1).unwrap(),
+        authority.issue_to_client("client", 1).unwrap(),
+        authority.certificate_path(),
+    ]
+    .map(|path| path.display().to_string());
+    let ports = [(); 3].map(|()| free_ports::<3>());
+    let mut config = block
+        .replace("/var/lib/vivarium", "DATA")
+        .replace("/etc/vivarium/zk1.pem", &own)
+        .replace("/etc/vivarium/authority.pem", &ca)
+        .replace(
+            "quorumListenOnAllIPs=true",
+            "secureClientPortAddress=127.0.0.1",
+        );
+    for (id, [tls, quorum, election]) in (1..).zip(ports) {
+        let line = format!("127.0.0.1:{quorum}:{election};{tls}");
+        config = config.replace(&format!("zk{id}:2888:3888;2281"), &line);
+    }
+    let start = |(id, [tls, ..]): (u8, [u16; 3])| {
+        let home = TestDir::new();
+        home.write_myid(id);
+        let file = home.config(&config.replace("=2281", &format!("={tls}")));
+        (Process::start(&["serve", &file]), home)
+    };
+    let mut servers: Vec<_> = (1..).zip(ports).map(start).collect();
+    for ((server, _), ports) in servers.iter_mut().zip(ports) {
+        server.wait_for_client_port();
+        server.wait_for_log("serves clients");
+        let (log, address) = (server.standard_error(), server.address());
+        assert!(!log.contains("plain") && !log.contains("http:"), "{log}");
+        for (name, port) in ["client", "quorum", "election"].into_iter().zip(ports) {
+            let line = format!("{name} port 127.0.0.1:{port} accepts TLS\n");
+            assert!(log.contains(&line), "{log}");
+        }
+        let (code, _, error) = shell(&address, &["--ca", &ca, "--cert", &client, "ls", "/"]);
+        assert_eq!(code, Some(0), "{error}");
+        assert_ne!(run(&["status", "-s", &address]).0, Some(0));
+    }
 }
