@@ -370,10 +370,11 @@ fn a_following_voter_reports_its_peers_and_never_joins_them() {
     };
     let (right, mut wrong) = (rules(Some("secret"), true), rules(Some("secret"), true));
     wrong.users.values_mut().for_each(|it| it.0.push('!'));
+    (1..3).for_each(|index| ensemble.stop_server(index));
+    start_following(ensemble, 0, "secret", &snapshot);
     restart(ensemble, 1, right.clone());
     restart(ensemble, 2, wrong);
-    start_following(ensemble, 0, "secret", &snapshot);
-    let stated = unreached_after(ensemble, Duration::from_secs(5));
+    let stated = unreached_after(ensemble, Duration::from_secs(2));
     assert_eq!(stated, Some(Unreached::Login(ServerId(3))));
 
     ensemble.stop_server(1);
