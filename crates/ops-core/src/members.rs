@@ -109,8 +109,10 @@ enum State {
     /// The named servers were unreachable for this reason, so the members are tried.
     ConnectingToMembers(String),
     Reading,
-    /// Asks whether a server has caught up, before the change gives it a vote.
-    Probing(ServerId, Change),
+    /// Asks whether the server at this address has caught up, before the change gives it a vote.
+    Probing(ServerId, Change, String),
+    /// Asks which server has answered at that address.
+    Identifying(ServerId, Change),
     Reconfiguring(Change),
     Listing(Box<Listing>),
     Pausing(Instant),
@@ -155,7 +157,7 @@ impl Members {
             return self.continue_listing();
         }
         let (answer, code) = match input {
-            Input::Ensemble(_) => unreachable!("an answer without a request"),
+            Input::Ensemble(view) => (Ok(view.server.to_string()), None),
             Input::Answered(text) => (Ok(text), None),
             Input::Rejected(code) => (Err(code.to_string()), Some(code)),
             Input::Failed(reason) => (Err(reason), None),
@@ -226,14 +228,23 @@ impl Members {
                     }
                 }
             }
-            (State::Probing(id, change), answer) => {
+            (State::Probing(id, change, address), answer) => {
                 let caught_up = answer.and_then(|text| status::check_caught_up(&text));
                 mutant!("members-promotes-unchecked", caught_up = Ok(()));
                 match caught_up {
-                    Ok(()) => self.reconfigure(change),
+                    Ok(()) => {
+                        self.ask(State::Identifying(id, change), Output::AskEnsemble(address))
+                    }
                     Err(reason) => self.await_catch_up(now, id, &reason)?,
                 }
             }
+            (State::Identifying(id, _), Ok(other)) if other != id.to_string() => {
+                let reason =
+                    format!("server {other} answers at its client address; correct that address");
+                self.await_catch_up(now, id, &reason)?;
+            }
+            // Apache and early releases do not state their ids.
+            (State::Identifying(_, change), _) => self.reconfigure(change),
             (State::Listing(_) | State::Pausing(_) | State::Finished, _) => {
                 unreachable!("an answer without a request")
             }
@@ -300,7 +311,7 @@ impl Members {
             Step::Change(change) => self.reconfigure(change),
             Step::Promote(id, member) => match client_address(&member, None) {
                 Some(address) => {
-                    let probing = State::Probing(id, Change::Join(id, member));
+                    let probing = State::Probing(id, Change::Join(id, member), address.clone());
                     self.ask(probing, Output::AskStatus(address));
                 }
                 None => self.await_catch_up(now, id, "its line has only wildcard addresses")?,

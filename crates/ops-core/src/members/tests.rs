@@ -160,3 +160,25 @@ fn the_advised_command_adds_a_client_port_to_a_server_with_several_addresses() {
         "{output:?}"
     );
 }
+
+#[test]
+fn another_observer_does_not_vouch_for_a_new_voter() {
+    let named = |id| {
+        Input::Ensemble(EnsembleView {
+            server: ServerId(id),
+            leader: None,
+            leaderless_ms: None,
+            members: Vec::new(),
+            elections: Vec::new(),
+        })
+    };
+    for (identity, promotes) in [(named(3), true), (named(4), false), (failed(), true)] {
+        let new = "3=c:1:2;3".to_owned();
+        let mut members = started(&Command::Replace { old: 2, new });
+        answer(&mut members, &format!("{TWO}server.3=c:1:2:observer;3"));
+        let question = answer(&mut members, "Zxid: 0x1\nMode: observer\n");
+        assert_eq!(question, Some(Output::AskEnsemble("c:3".to_owned())));
+        let next = feed(&mut members, 0, identity);
+        assert_eq!(matches!(next, Some(Output::Reconfig { .. })), promotes);
+    }
+}
