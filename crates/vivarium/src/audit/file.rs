@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 /// Rotated files have the suffixes `.1` to `.10`.
@@ -12,6 +12,8 @@ pub(super) struct RotatingFile {
     file: File,
     length: u64,
     bytes_max: u64,
+    /// Whether this process has written the end of the file without an error.
+    is_whole: bool,
 }
 
 impl RotatingFile {
@@ -28,7 +30,17 @@ impl RotatingFile {
             length: file.metadata()?.len(),
             file,
             bytes_max,
+            is_whole: false,
         })
+    }
+
+    /// A write to a full disk can leave half a line, which would garble the next one.
+    fn ends_within_a_line(&self) -> io::Result<bool> {
+        let mut last = [b'\n'];
+        if let Some(offset) = self.file.metadata()?.len().checked_sub(1) {
+            File::open(&self.path)?.read_at(&mut last, offset)?;
+        }
+        Ok(last != [b'\n'])
     }
 
     fn rotated(&self, number: u32) -> PathBuf {
@@ -60,7 +72,11 @@ impl Write for RotatingFile {
             // If rotation fails, exceed the size limit rather than lose lines.
             let _ = self.rotate();
         }
+        if !std::mem::take(&mut self.is_whole) && self.ends_within_a_line().unwrap_or(false) {
+            self.file.write_all(b"\n")?;
+        }
         self.file.write_all(bytes)?;
+        self.is_whole = true;
         self.length += bytes.len() as u64;
         Ok(bytes.len())
     }
@@ -91,6 +107,25 @@ mod tests {
         assert_eq!(read("audit.log.1"), "13\n");
         assert_eq!(read("audit.log.10"), "4\n");
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 11);
+    }
+
+    #[test]
+    fn a_line_after_a_failed_write_is_a_line_of_its_own() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("audit.log");
+        let mut file = RotatingFile::open(&path).unwrap();
+        for written in ["", "half"] {
+            file.write_all(b"whole\n").unwrap();
+            let mut writable = std::mem::replace(&mut file.file, File::open(&path).unwrap());
+            file.write_all(b"half a line\n").unwrap_err();
+            writable.write_all(written.as_bytes()).unwrap();
+            file.file = writable;
+        }
+        file.write_all(b"next\n").unwrap();
+        assert_eq!(
+            fs::read_to_string(&path).unwrap(),
+            "whole\nwhole\nhalf\nnext\n"
+        );
     }
 
     #[test]
