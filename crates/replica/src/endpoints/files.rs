@@ -1,6 +1,7 @@
 //! The files beside the log that a server keeps up to date. Each has one write in flight at most,
 //! the newest content wins, and a failed write is retried.
 
+use super::stored::StoredMembers;
 use crate::addresses::{FileTicket, FileUpdate};
 use crate::io::Output;
 use crate::notice::Notice;
@@ -55,6 +56,7 @@ impl Files {
         now: Instant,
         ticket: FileTicket,
         outcome: Result<(), &str>,
+        stored: &StoredMembers,
         outputs: &mut VecDeque<Output>,
     ) -> Option<FileUpdate> {
         let has_ticket = |file: &File| {
@@ -74,7 +76,10 @@ impl Files {
             self.write(index, outputs);
             return Some(update);
         };
-        if file.failures == 0 {
+        // The operator of a read-only file may have made the change by hand.
+        let is_moot =
+            matches!(&update, FileUpdate::Members { members, .. } if stored.has_lines(members));
+        if file.failures == 0 && !is_moot {
             let (update, why) = (update.clone(), why.into());
             outputs.push_back(Output::Notice(Notice::FileNotUpdated { update, why }));
         }

@@ -343,7 +343,7 @@ impl Endpoints {
         ticket: FileTicket,
         outcome: Result<(), &str>,
     ) {
-        let written = self.files.on_done(now, ticket, outcome, &mut self.outputs);
+        let written = (self.files).on_done(now, ticket, outcome, &self.stored, &mut self.outputs);
         if let Some(FileUpdate::Members { members, .. }) = written {
             self.stored.on_stored(members);
         }

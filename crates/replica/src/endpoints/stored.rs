@@ -37,6 +37,11 @@ impl StoredMembers {
         changed_servers(&self.stored, members).is_empty()
     }
 
+    /// Whether it differs from `members` at most in its version.
+    pub(super) fn has_lines(&self, members: &Membership) -> bool {
+        self.stored.iter().eq(members.iter())
+    }
+
     /// `members` are in force, and were not stored. Returns a warning, once for each change.
     pub(super) fn report(&mut self, members: &Membership) -> Option<Notice> {
         let servers = changed_servers(&self.stored, members);

@@ -408,7 +408,7 @@ fn the_file_of_a_former_sole_voter_names_the_new_voters() {
 
 #[test]
 fn a_failed_write_is_retried_with_the_newest_list_and_reported_once() {
-    let file = list(&["a", "b"], 0);
+    let file = list(&["a"], 0);
     let mut server = Server::start(&file, &file);
     let take_write = |server: &mut Server| {
         let writes = server.outputs.drain(..).filter_map(|output| {

@@ -91,3 +91,29 @@ fn a_wiped_server_warns_only_of_the_members_that_it_serves_with() {
         assert_eq!(server.serving(&last).answer(NO_FILE).len(), warnings);
     }
 }
+
+#[test]
+fn a_failed_write_is_not_reported_if_the_file_was_corrected_by_hand() {
+    let log = list(&["a", "b"], 7);
+    for (hosts, warns) in [(&["a", "b"][..], false), (&["a", "b", "c"], true)] {
+        let mut server = Server::start(&list(hosts, 0), &log).serving(&log);
+        let mut outputs = VecDeque::from(core::mem::take(&mut server.outputs));
+        let mut has_warned = false;
+        while let Some(output) = outputs
+            .pop_front()
+            .or_else(|| server.endpoints.poll_output())
+        {
+            has_warned |= matches!(output, Output::Notice(Notice::FileNotUpdated { .. }));
+            if let Output::UpdateFile {
+                ticket,
+                update: FileUpdate::Members { .. },
+            } = output
+            {
+                server
+                    .endpoints
+                    .on_file_updated(Instant::ZERO, ticket, NO_FILE);
+            }
+        }
+        assert_eq!(has_warned, warns);
+    }
+}
