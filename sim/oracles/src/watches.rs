@@ -51,12 +51,14 @@ pub fn check(
                     continue;
                 };
                 connection.caller = tap.logins.caller(sent);
+                connection.at_most = tap.logins.caller(index);
                 if *zxid > 0 {
                     connection.on_reply(request, zxid.cast_unsigned(), *error)?;
                 }
             }
             FrameKind::Event { kind, path, zxid } => {
                 let may_replay = matches!(waiting.front(), Some((_, Request::SetWatches(_))));
+                connection.at_most = tap.logins.caller(index);
                 connection.on_event(*kind, path, *zxid, may_replay)?;
             }
             FrameKind::Connect { .. } | FrameKind::Connected { .. } => {}
@@ -117,8 +119,14 @@ struct ExpectedEvent {
 struct Connection<'t> {
     timeline: &'t Timeline,
     tap: &'t Tap,
-    /// The sender of the last answered request. Clients authenticate before they set watches.
+    /// The sender of the last answered request.
     caller: &'t Caller,
+    /// Bounds on the identities that filter the events after `position`. They differ around a
+    /// login, whose reply has no zxid to show when it took effect.
+    at_least: &'t Caller,
+    at_most: &'t Caller,
+    /// The events that depend on such a login, and so may or may not come.
+    optional: Vec<ExpectedEvent>,
     watches: SortedMap<String, WatchKinds>,
     /// The last zxid whose changes have been turned into events.
     position: u64,
@@ -137,6 +145,9 @@ impl<'t> Connection<'t> {
             timeline,
             tap,
             caller,
+            at_least: caller,
+            at_most: caller,
+            optional: Vec::new(),
             watches: SortedMap::new(),
             position: 0,
             owed: VecDeque::new(),
@@ -165,6 +176,10 @@ impl<'t> Connection<'t> {
             zxid,
         };
         Rule::WatchFires.checked();
+        if let Some(index) = self.optional.iter().position(|one| *one == event) {
+            self.optional.drain(..=index);
+            return Ok(());
+        }
         match self.owed.pop_front() {
             Some(owed) if owed == event => Ok(()),
             None if may_replay => {
@@ -189,6 +204,10 @@ impl<'t> Connection<'t> {
         // Between the slices of a long transaction, pings and refusals carry the previous zxid.
         if self.owed.front().is_some_and(|owed| owed.zxid <= zxid) {
             self.check_no_event_is_missing(&format!("the reply to {}", request.words()))?;
+        }
+        self.optional.retain(|event| event.zxid > zxid);
+        if self.watches.is_empty() || error == 0 && !matches!(request, Request::Ping) {
+            self.at_least = self.caller;
         }
         if let Request::SetWatches(set) = request
             && error != code::QUOTA_EXCEEDED
@@ -380,14 +399,13 @@ impl<'t> Connection<'t> {
 
     /// A client that may not read the znode gets no event, but loses the watch all the same.
     fn expect_event(&mut self, path: &str, acl: &Acl, kind: i32, zxid: u64) {
-        if !acl.allows(perms::READ, self.caller) {
-            return;
+        let path = path.to_owned();
+        let event = ExpectedEvent { kind, path, zxid };
+        if acl.allows(perms::READ, self.at_least) {
+            self.owed.push_back(event);
+        } else if acl.allows(perms::READ, self.at_most) {
+            self.optional.push(event);
         }
-        self.owed.push_back(ExpectedEvent {
-            kind,
-            path: path.to_owned(),
-            zxid,
-        });
     }
 
     fn violation(&self, rule: Rule, seen: String, zxid: u64) -> Violation {

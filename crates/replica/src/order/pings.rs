@@ -59,7 +59,8 @@ impl Order {
     pub(crate) fn is_overdue(&self, conn: ConnId, timeout: Duration) -> bool {
         self.pipelines.get(conn).is_some_and(|pipeline| {
             let silent_since = pipeline.answered_at().max(pipeline.lease.handshake_at);
-            pipeline.held.is_none() && silent_since + timeout / 2 <= self.now
+            let is_served = pipeline.held.is_none() && !pipeline.awaits_login;
+            is_served && silent_since + timeout / 2 <= self.now
         })
     }
 

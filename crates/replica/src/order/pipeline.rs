@@ -47,6 +47,8 @@ pub(super) struct Pipeline {
     pub(super) is_paused: bool,
     /// The pending request that creates or revalidates the session.
     pub(super) opening: Option<RequestTag>,
+    /// Whether the shell has yet to answer a Kerberos token.
+    pub(super) awaits_login: bool,
     pub(super) extensions: Extensions,
     pub(super) own_writes: OwnWrites,
     pub(super) cost: ConnectionCost,
@@ -140,6 +142,7 @@ impl Pipeline {
             memory: ConnectionMemory::default(),
             is_paused: false,
             opening: None,
+            awaits_login: false,
             extensions: Extensions::default(),
             own_writes: OwnWrites::Applied,
             cost: ConnectionCost::default(),
@@ -237,6 +240,9 @@ impl Pipeline {
     /// connection, and not after a pending sync: a later write could be applied before the sync is
     /// answered, and reads between the two would see it.
     fn can_append(&self) -> bool {
+        if self.awaits_login {
+            return false;
+        }
         self.queue.back().is_none_or(|last| match last.state {
             _ if self.memory.has_large_read => false,
             RequestState::Sync { .. } => false,

@@ -95,6 +95,15 @@ impl Order {
         }
     }
 
+    /// Accepts no request from a connection until its Kerberos token is answered. The request would
+    /// run without the identity, and the Java client would take its reply for a token.
+    pub(crate) fn await_login(&mut self, conn: ConnId) {
+        zk_types::mutant!("request-overtakes-login", return);
+        if let Some(pipeline) = self.pipelines.get_mut(conn) {
+            pipeline.awaits_login = true;
+        }
+    }
+
     /// Queues a reply that is already encoded.
     pub(crate) fn on_answered(&mut self, conn: ConnId, answered: Answered, view: &mut View<'_>) {
         let Answered {
@@ -108,6 +117,7 @@ impl Order {
             return;
         };
         self.cost.charge(&mut pipeline.cost, work::REQUEST);
+        pipeline.awaits_login &= op != OpCode::Sasl;
         let zxid = Zxid::ZERO;
         let state = RequestState::Answered { reply, zxid, after };
         pipeline.enqueue(header, op, view.now, bytes, state);

@@ -95,6 +95,7 @@ impl Replica {
             clients::Effect::Output(output) => self.outputs.push_back(output),
             clients::Effect::Notice(notice) => self.notify(notice),
             clients::Effect::Kerberos(token) => {
+                order.await_login(token.conn);
                 self.outputs.push_back(Output::ClientKerberos(token));
             }
             clients::Effect::Close(conn) => order.close(conn),

@@ -206,7 +206,7 @@ impl Probe {
             return Vec::from_iter(closes.then(|| Message::new(opcode::CLOSE_SESSION)));
         }
         let is_set_up = messages.is_empty();
-        let mut requests = Requests::new(&mut self.rng, &self.subtree, tap, is_set_up);
+        let mut requests = Requests::new(&mut self.rng, &self.subtree, tap);
         messages.extend((0..request_count).map(|_| requests.next()));
         if !is_set_up && self.rng.percent(30) {
             // Move one request ahead of the credentials.

@@ -109,9 +109,10 @@ fn digest_md5(rng: &mut Rng) -> Vec<SetupStep> {
 }
 
 impl SetupStep {
-    /// Whether the protocol forbids other requests until the reply has come.
+    /// ClickHouse waits for the flags (`initFeatureFlags`). A login is no reason to wait: Java over
+    /// Netty sends requests right behind its last token (`ZooKeeperSaslClient.respondToServer`).
     pub(super) fn must_await_reply(self) -> bool {
-        matches!(self, SetupStep::Kerberos(_) | SetupStep::ReadKeeperFlags)
+        matches!(self, SetupStep::ReadKeeperFlags)
     }
 
     pub(super) fn message(self, tap: &Tap) -> Message {

@@ -52,23 +52,18 @@ pub(super) struct Requests<'r> {
     rng: &'r mut Rng,
     subtree: &'r str,
     tap: &'r Tap,
-    /// Events are filtered by the identities that a connection has when they fire, which are
-    /// unknown while credentials are in flight. So a probe sets watches only after its last
-    /// credentials.
-    may_watch: bool,
     /// Whether to send ClickHouse Keeper's extensions too.
     uses_keeper: bool,
 }
 
 impl<'r> Requests<'r> {
-    pub(super) fn new(rng: &'r mut Rng, subtree: &'r str, tap: &'r Tap, may_watch: bool) -> Self {
+    pub(super) fn new(rng: &'r mut Rng, subtree: &'r str, tap: &'r Tap) -> Self {
         let knows_keeper = tap.logins.caller(tap.frames.len()).knows_keeper;
         Requests {
             uses_keeper: knows_keeper || rng.percent(3),
             rng,
             subtree,
             tap,
-            may_watch,
         }
     }
 
@@ -89,7 +84,7 @@ impl<'r> Requests<'r> {
                 Message::of_parts(Op::MultiRead as i32, parts)
             }
             22 | 23 => self.on_path(Op::GetAcl),
-            24 | 25 if self.may_watch => self.watch(),
+            24 | 25 => self.watch(),
             26 | 27 if self.uses_keeper => self.keeper_check(),
             28 | 29 => self.quota(),
             30 => request(Op::GetData).text(TOP).flag(false),
@@ -122,7 +117,7 @@ impl<'r> Requests<'r> {
     }
 
     fn watch_flag(&mut self) -> bool {
-        self.rng.percent(50) && self.may_watch
+        self.rng.percent(50)
     }
 
     /// Most ACLs grant one permission only to a few subjects, which exposes a server that checks
