@@ -84,7 +84,7 @@ enum Suite {
     Tls,
     /// Certificates and stores of many kinds, accepted or rejected as by Apache.
     Certificates,
-    /// Kerberos, with zkCli.
+    /// Kerberos, with the Java client over NIO, Netty and TLS.
     Kerberos,
     /// Checks written with node-zookeeper-client, for Node.
     Node,
