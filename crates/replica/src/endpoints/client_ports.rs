@@ -118,9 +118,10 @@ fn find(listeners: &[ListenAddress], role: PortRole) -> Option<SocketAddr> {
 fn plain_address<'m>(listeners: &[ListenAddress], own: &'m Member) -> Option<&'m ClientAddress> {
     own.client.as_ref().filter(|client| {
         let is_port_of = |role| find(listeners, role).is_some_and(|it| it.port() == client.port);
-        own.secure_client.is_some()
-            || is_port_of(PortRole::Client)
-            || !is_port_of(PortRole::SecureClient)
+        match &own.secure_client {
+            Some(secure) => secure.port != client.port,
+            None => is_port_of(PortRole::Client) || !is_port_of(PortRole::SecureClient),
+        }
     })
 }
 

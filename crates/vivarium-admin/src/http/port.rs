@@ -88,6 +88,9 @@ impl Port {
                     let only_tls = self.tls.as_ref().is_some_and(PortTls::is_only_tls);
                     let scheme = if only_tls { "https" } else { "http" };
                     log.info(format_args!("{name}: {scheme}://{address}{page}"));
+                    if self.tls.is_some() && !only_tls {
+                        log.info(format_args!("{name}: {address} accepts plaintext and TLS"));
+                    }
                     return listener;
                 }
                 Err(error) => {

@@ -67,3 +67,12 @@ fn the_first_host_in_a_line_needs_a_restart_of_a_port_on_all_addresses() {
     assert_eq!(restart(";10.0.0.1:1;2"), [PortRole::Client]);
     assert_eq!(restart(";1;a:2"), [PortRole::SecureClient]);
 }
+
+#[test]
+fn a_line_that_names_its_tls_port_twice_opens_no_plaintext_port() {
+    let [before, after] = ["a:8:9;;2", "a:8:9;2;2"].map(|line| Member::parse(line).unwrap());
+    let tls = ListenAddress::new(PortRole::SecureClient, ([127, 0, 0, 1], 2).into());
+    let mut listeners = Listeners::new([tls].into(), Some(&before));
+    listeners.on_serving(Some(&before));
+    assert_eq!(listeners.follow(Some(&after), &[]), None);
+}
