@@ -1,11 +1,11 @@
-//! A TCP proxy that can pause the traffic in either direction.
+//! A TCP proxy that can delay traffic, or pause it in either direction.
 
 use anyhow::{Context, Result};
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, mpsc};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Direction {
@@ -40,6 +40,7 @@ struct Shared {
 
 struct State {
     flow: [Flow; 2],
+    round_trip: Duration,
     /// A byte string to find in upstream traffic, and its replacement of the same length.
     rewrite: Option<(Vec<u8>, Vec<u8>)>,
     is_closed: bool,
@@ -55,6 +56,7 @@ impl Proxy {
             to,
             state: Mutex::new(State {
                 flow: [Flow::Open; 2],
+                round_trip: Duration::ZERO,
                 rewrite: None,
                 is_closed: false,
             }),
@@ -72,6 +74,11 @@ impl Proxy {
     /// Opens or stops one direction.
     pub(crate) fn set_flow(&self, direction: Direction, flow: Flow) {
         self.change(|state| state.flow[direction as usize] = flow);
+    }
+
+    /// Delays new connections by half of this time in each direction.
+    pub(crate) fn set_round_trip(&self, round_trip: Duration) {
+        self.change(|state| state.round_trip = round_trip);
     }
 
     /// Rewrites `pattern` in upstream traffic, unless it is split across two reads.
@@ -120,6 +127,9 @@ impl Shared {
         if self.wait_until_open(Direction::Upstream).is_err() {
             return;
         }
+        let round_trip = self.lock().round_trip;
+        // TCP's handshake.
+        thread::sleep(round_trip);
         let Ok(listener) = TcpStream::connect_timeout(&self.to, DIAL_TIMEOUT) else {
             return;
         };
@@ -131,15 +141,21 @@ impl Shared {
                 return;
             }
         }
+        let delay = round_trip / 2;
         thread::scope(|scope| {
-            scope.spawn(|| self.forward(Direction::Downstream, &listener, dialler));
-            self.forward(Direction::Upstream, dialler, &listener);
+            scope.spawn(|| self.forward(Direction::Downstream, &listener, dialler, delay));
+            self.forward(Direction::Upstream, dialler, &listener, delay);
         });
     }
 
     /// Forwards bytes until EOF. On an error, closes both sockets.
-    fn forward(&self, direction: Direction, from: &TcpStream, to: &TcpStream) {
-        if self.forward_until_eof(direction, from, to).is_err() {
+    fn forward(&self, direction: Direction, from: &TcpStream, to: &TcpStream, delay: Duration) {
+        let outcome = if delay.is_zero() {
+            self.read_until_eof(direction, from, |chunk| deliver(to, chunk))
+        } else {
+            self.forward_delayed(direction, from, to, delay)
+        };
+        if outcome.is_err() {
             for end in [from, to] {
                 // This fails if the socket is already closed.
                 let _ = end.shutdown(Shutdown::Both);
@@ -147,11 +163,36 @@ impl Shared {
         }
     }
 
-    fn forward_until_eof(
+    /// Keeps reading while earlier bytes wait, so that the delay does not limit throughput.
+    fn forward_delayed(
+        &self,
+        direction: Direction,
+        from: &TcpStream,
+        to: &TcpStream,
+        delay: Duration,
+    ) -> io::Result<()> {
+        let (sender, in_transit) = mpsc::sync_channel::<(Instant, Vec<u8>)>(CHUNKS_IN_TRANSIT_MAX);
+        thread::scope(|scope| {
+            let writer = scope.spawn(move || {
+                in_transit.into_iter().try_for_each(|(due, chunk)| {
+                    thread::sleep(due.saturating_duration_since(Instant::now()));
+                    deliver(to, &chunk)
+                })
+            });
+            self.read_until_eof(direction, from, move |chunk| {
+                let sent = sender.send((Instant::now() + delay, chunk.to_vec()));
+                sent.map_err(io::Error::other)
+            })?;
+            writer.join().expect("the writer does not panic")
+        })
+    }
+
+    /// Passes on each chunk, and an empty one at EOF.
+    fn read_until_eof(
         &self,
         direction: Direction,
         mut from: &TcpStream,
-        mut to: &TcpStream,
+        pass_on: impl Fn(&[u8]) -> io::Result<()>,
     ) -> io::Result<()> {
         let mut buffer = vec![0; CHUNK_BYTES];
         loop {
@@ -165,12 +206,12 @@ impl Shared {
             };
             self.wait_until_open(direction)?;
             if length == 0 {
-                return to.shutdown(Shutdown::Write);
+                return pass_on(&[]);
             }
             if direction == Direction::Upstream {
                 self.apply_rewrite(&mut buffer[..length]);
             }
-            to.write_all(&buffer[..length])?;
+            pass_on(&buffer[..length])?;
         }
     }
 
@@ -199,6 +240,15 @@ impl Shared {
     }
 }
 
+/// Writes a chunk. An empty one means EOF.
+fn deliver(mut to: &TcpStream, chunk: &[u8]) -> io::Result<()> {
+    if chunk.is_empty() {
+        to.shutdown(Shutdown::Write)
+    } else {
+        to.write_all(chunk)
+    }
+}
+
 fn is_transient(error: &io::Error) -> bool {
     matches!(
         error.kind(),
@@ -210,15 +260,17 @@ fn is_transient(error: &io::Error) -> bool {
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 const CHUNK_BYTES: usize = 64 * 1024;
+const CHUNKS_IN_TRANSIT_MAX: usize = 1024;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     /// A proxy, and both ends of a connection through it.
-    fn connected() -> (Proxy, TcpStream, TcpStream) {
+    fn connected(round_trip: Duration) -> (Proxy, TcpStream, TcpStream) {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
         let proxy = Proxy::start(0, listener.local_addr().expect("bound")).expect("a proxy");
+        proxy.set_round_trip(round_trip);
         let dialler = TcpStream::connect(proxy.address()).expect("connected");
         let (accepted, _) = listener.accept().expect("forwarded");
         (proxy, dialler, accepted)
@@ -226,7 +278,7 @@ mod tests {
 
     #[test]
     fn bytes_and_eof_are_forwarded_in_both_directions() {
-        let (_wire, mut dialler, mut accepted) = connected();
+        let (_wire, mut dialler, mut accepted) = connected(Duration::ZERO);
         dialler.write_all(b"there").expect("open");
         dialler.shutdown(Shutdown::Write).expect("open");
         let mut text = String::new();
@@ -240,8 +292,21 @@ mod tests {
     }
 
     #[test]
+    fn bytes_and_eof_take_half_a_round_trip_in_each_direction() {
+        let round_trip = Duration::from_millis(20);
+        let (_proxy, dialler, accepted) = connected(round_trip);
+        for (mut from, to) in [(&dialler, &accepted), (&accepted, &dialler)] {
+            let start = Instant::now();
+            from.write_all(b"late").expect("open");
+            from.shutdown(Shutdown::Write).expect("open");
+            assert_eq!(io::read_to_string(to).expect("until the end"), "late");
+            assert!(start.elapsed() >= round_trip / 2);
+        }
+    }
+
+    #[test]
     fn only_upstream_traffic_is_rewritten() {
-        let (proxy, mut dialler, mut accepted) = connected();
+        let (proxy, mut dialler, mut accepted) = connected(Duration::ZERO);
         proxy.replace(b"12345", b"54321");
         dialler.write_all(b"at 12345, not 1234").expect("open");
         dialler.shutdown(Shutdown::Write).expect("open");
@@ -257,7 +322,7 @@ mod tests {
 
     #[test]
     fn held_bytes_arrive_after_reopening() {
-        let (proxy, mut dialler, mut accepted) = connected();
+        let (proxy, mut dialler, mut accepted) = connected(Duration::ZERO);
         proxy.set_flow(Direction::Upstream, Flow::Held);
         dialler.write_all(b"held").expect("buffered");
         accepted.write_all(b"back").expect("the other way is open");

@@ -3,6 +3,7 @@
 pub(super) mod bystander;
 pub(super) mod client;
 pub(super) mod connections;
+pub(super) mod distance;
 pub(super) mod drift;
 pub(super) mod failures;
 pub(super) mod instructions;

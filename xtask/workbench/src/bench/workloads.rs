@@ -9,12 +9,13 @@ use super::case::{Case, Group, Load, Method, READS, WRITES};
 use super::cases::failures::{self, Fault, HANGING_DISK, Role, SLOW_DISK};
 use super::cases::instructions::{self, HotPath, Mode};
 use super::cases::{
-    bystander, connections, drift, io_threads, protocol, quiet, scale, size, tls, watches, znodes,
+    bystander, connections, distance, drift, io_threads, protocol, quiet, scale, size, tls,
+    watches, znodes,
 };
 use super::figures::Metric::{
-    self, BytesEach, CpuShare, CpuTime, Disturbed, Drift, Elections, JavaHeapEach, LongWaits,
-    Memory, OfSavedCount, P50, P99, PeakMemory, PerCpuSecond, Ratio, ServerThread, Start,
-    Throughput, WriteWait,
+    self, BytesEach, CatchUp, CpuShare, CpuTime, Disturbed, Drift, Elections, JavaHeapEach,
+    LongWaits, Memory, OfSavedCount, P50, P99, PeakMemory, PerCpuSecond, Ratio, ServerThread,
+    Start, Throughput, WriteWait,
 };
 use super::figures::grouped;
 use super::goals::Goal::{self, AtMost, Better, NearFloor, NeverAbove};
@@ -36,6 +37,7 @@ pub(super) fn all(options: &Options) -> Vec<Case> {
     all.extend(connections());
     all.extend(bystanders());
     all.extend(failures());
+    all.extend(distant_servers());
     all.extend(libraries());
     all.extend(logs());
     all.extend(clients());
@@ -332,6 +334,23 @@ fn failures() -> [Case; 9] {
         bad_disk("slow disk on a follower", Follower, SLOW_DISK),
         bad_disk("hanging disk on the leader", Leader, HANGING_DISK),
         bad_disk("hanging disk on a follower", Follower, HANGING_DISK),
+    ]
+}
+
+fn distant_servers() -> [Case; 2] {
+    let name = |what| format!("{} ms apart: {what}", distance::ROUND_TRIP.as_millis());
+    [
+        // A third round trip would miss the goal.
+        Case::custom(name("a write at a follower"), WITH_APACHE, distance::write)
+            .headline(&[P50])
+            .goals(&[AtMost(P50, 150_000.0)]),
+        Case::custom(
+            name("an empty server gets 100 MB"),
+            WITH_APACHE,
+            distance::catch_up,
+        )
+        .headline(&[CatchUp])
+        .goals(&[AtMost(CatchUp, 4_000.0)]),
     ]
 }
 

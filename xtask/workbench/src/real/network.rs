@@ -7,6 +7,7 @@ use crate::proxy::{BOTH, Direction, Flow, Proxy};
 use anyhow::Result;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
 
 /// Identifies a proxy by the dialling machine, the target server and its port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -94,6 +95,13 @@ impl Network {
             let back = self.between(link.server, from, Port::Election);
             let advertised = |port: u16| format!("127.0.0.1:{port}").into_bytes();
             proxy.replace(&advertised(own), &advertised(back.address().port()));
+        }
+    }
+
+    /// Gives every new connection this round-trip time.
+    pub(crate) fn set_round_trip(&self, round_trip: Duration) {
+        for proxy in self.proxies.values() {
+            proxy.set_round_trip(round_trip);
         }
     }
 

@@ -8,6 +8,7 @@ use crate::bench::case::{Load, Trial, WRITES};
 use crate::bench::cluster::{Cluster, Timing};
 use crate::bench::figures::{Metric, Metrics, as_float, milliseconds};
 use crate::bench::programs::Product;
+use crate::ensemble::Ensemble;
 use crate::process::{output, program};
 use crate::processes::{cpu_time, resident};
 use anyhow::{Context, Result};
@@ -74,26 +75,28 @@ pub(in crate::bench) fn catch_up(
 ) -> Result<Trial<'_>> {
     let mut cluster = bench.start(product, 3, SNAP_COUNT)?;
     fill(bench, &mut cluster, znodes)?;
-    Ok(Box::new(move || {
-        let ensemble = cluster.ensemble()?;
-        let leader = ensemble.leader().context("there is no leader")?;
-        let all = ensemble.status(leader).context("the leader is gone")?.nodes;
-        let follower = (leader + 1) % ensemble.size();
-        ensemble.kill(follower)?;
-        ensemble.wipe(follower)?;
-        // The servers share a disk, and freeing the follower's blocks would delay the leader's
-        // syncs.
-        rustix::fs::sync();
-        let (took, wait) = probe::during(ensemble.client(leader), probe::WRITE, || {
-            let start = Instant::now();
-            ensemble.spawn(follower)?;
-            tree::wait_until(ensemble, "the follower to catch up", |ensemble| {
-                Ok(ensemble.status(follower).is_some_and(|it| it.nodes >= all))
-            })?;
-            Ok(milliseconds(start.elapsed()))
+    Ok(Box::new(move || replace_follower(cluster.ensemble()?)))
+}
+
+/// One round of [`catch_up`]: wipes a follower, and starts it again.
+pub(super) fn replace_follower(ensemble: &mut Ensemble) -> Result<Metrics> {
+    let leader = ensemble.leader().context("there is no leader")?;
+    let all = ensemble.status(leader).context("the leader is gone")?.nodes;
+    let follower = (leader + 1) % ensemble.size();
+    ensemble.kill(follower)?;
+    ensemble.wipe(follower)?;
+    // The servers share a disk, and freeing the follower's blocks would delay the leader's
+    // syncs.
+    rustix::fs::sync();
+    let (took, wait) = probe::during(ensemble.client(leader), probe::WRITE, || {
+        let start = Instant::now();
+        ensemble.spawn(follower)?;
+        tree::wait_until(ensemble, "the follower to catch up", |ensemble| {
+            Ok(ensemble.status(follower).is_some_and(|it| it.nodes >= all))
         })?;
-        Ok([(Metric::CatchUp, took), (Metric::WriteWait, wait)].into())
-    }))
+        Ok(milliseconds(start.elapsed()))
+    })?;
+    Ok([(Metric::CatchUp, took), (Metric::WriteWait, wait)].into())
 }
 
 /// The 99th percentile of writes while snapshots are taken, and its ratio to that without
