@@ -48,6 +48,29 @@ fn a_long_snapshot_is_synced_while_it_is_written() {
 }
 
 #[test]
+fn only_a_hurried_snapshot_is_synced_in_large_steps() {
+    let mut harness = Harness::without_crash_checks(2);
+    harness.begin_epoch();
+    harness.run_all();
+    let meta = harness.model.last().meta_at(harness.model.last().tail().0);
+    let wal = &mut harness.wal;
+    // The first grows its file, and the others reuse it.
+    for (is_hurried, expected) in [(true, 1), (true, 1), (false, 9)] {
+        wal.try_begin_snapshot(meta.clone().unwrap()).unwrap();
+        if is_hurried {
+            wal.hurry_snapshot();
+        }
+        for _ in 0..9 {
+            wal.try_snapshot_chunk(&vec![7; 1 << 20]).unwrap();
+        }
+        let tasks = std::iter::from_fn(|| wal.poll_task()).take(1_000);
+        let syncs = tasks.filter(|it| matches!(it.op, DiskOp::Sync { .. }));
+        assert_eq!(syncs.count(), expected);
+        wal.abandon_snapshot();
+    }
+}
+
+#[test]
 fn a_snapshot_longer_than_one_read_is_found_whole() {
     let mut harness = Harness::without_crash_checks(2);
     harness.begin_epoch();

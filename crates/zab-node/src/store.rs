@@ -62,6 +62,8 @@ pub struct Store {
     is_serving: bool,
     records_since_snapshot: u32,
     snapshot: SnapshotState,
+    /// Whether a learner waits for that snapshot.
+    is_snapshot_awaited: bool,
     /// The log size that the running snapshot's progress allows; see
     /// [`SnapshotPolicy::log_lead_bytes`].
     paced_log_bytes: u64,
@@ -207,6 +209,7 @@ impl Store {
             is_serving: false,
             records_since_snapshot: 0,
             snapshot: SnapshotState::Idle,
+            is_snapshot_awaited: false,
             paced_log_bytes: 0,
             sent_at: None,
             snapshot_backoff: Backoff::default(),
@@ -316,6 +319,7 @@ impl Store {
                 .try_truncate(WalTicket(ticket.0), to)
                 .expect(CONTRACT),
             ZabOutput::TakeSnapshot => {
+                self.is_snapshot_awaited = true;
                 if self.snapshot == SnapshotState::Idle {
                     self.snapshot = SnapshotState::Requested;
                 }

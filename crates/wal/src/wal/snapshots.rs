@@ -21,9 +21,8 @@ const LOCAL_SYNC_BYTES: u64 = 128 << 10;
 /// commit.
 const GROWTH_SYNC_BYTES: u64 = 512 << 10;
 
-/// The sync interval for a leader's snapshot. It can be large, because a syncing learner has no
-/// clients.
-const STAGED_SYNC_BYTES: u64 = 8 << 20;
+/// The sync interval for a snapshot that a learner waits for, at both ends of the transfer.
+const URGENT_SYNC_BYTES: u64 = 8 << 20;
 
 /// The snapshots in the manifest, and unfinished ones.
 #[derive(Clone, Debug)]
@@ -50,6 +49,8 @@ struct LocalSnapshot {
     meta: SnapshotMeta,
     purpose: Purpose,
     writer: SnapshotWriter,
+    /// See [`Wal::hurry_snapshot`].
+    is_urgent: bool,
     unsynced_bytes: u64,
     /// The count when the snapshot began. A later install makes the snapshot obsolete.
     install_count: InstallCount,
@@ -241,6 +242,7 @@ impl Wal {
             meta,
             purpose,
             writer,
+            is_urgent: false,
             unsynced_bytes: 0,
             install_count: self.snapshots.install_count,
             bytes_max: self.next_snapshot_bytes(),
@@ -261,7 +263,9 @@ impl Wal {
             .ok_or(Misuse::NoSnapshotOpen)?;
         let offset = local.writer.length();
         let bytes = local.writer.chunk(body);
-        let sync_bytes = if local.writer.length() <= self.snapshots.recycled_bytes {
+        let sync_bytes = if local.is_urgent {
+            URGENT_SYNC_BYTES
+        } else if local.writer.length() <= self.snapshots.recycled_bytes {
             LOCAL_SYNC_BYTES
         } else {
             GROWTH_SYNC_BYTES
@@ -275,6 +279,14 @@ impl Wal {
             }
         }
         Ok(())
+    }
+
+    /// Syncs the rest of the open snapshot, if any, only every 8 MiB. Call this when a peer waits
+    /// for it: it ends sooner, but the log's syncs may take longer meanwhile.
+    pub fn hurry_snapshot(&mut self) {
+        if let Some(local) = &mut self.snapshots.local {
+            local.is_urgent = true;
+        }
     }
 
     /// Ends the open snapshot. Settles as [`Settled::SnapshotTaken`] once it is durable and in the
@@ -353,7 +365,7 @@ impl Wal {
         }
         let length = as_u64(bytes.len());
         incoming.length += length;
-        let needs_sync = add_unsynced(&mut incoming.unsynced_bytes, bytes.len(), STAGED_SYNC_BYTES);
+        let needs_sync = add_unsynced(&mut incoming.unsynced_bytes, bytes.len(), URGENT_SYNC_BYTES);
         let written = Background::StagedBytes(length);
         self.write_snapshot(names::staged(), offset, bytes.to_vec(), written);
         if needs_sync {

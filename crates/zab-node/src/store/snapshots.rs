@@ -220,6 +220,9 @@ impl Store {
     }
 
     fn write_snapshot(&mut self, source: &mut dyn SnapshotSource) {
+        if self.is_snapshot_awaited {
+            self.wal.hurry_snapshot();
+        }
         while let SnapshotState::Writing { since } = self.snapshot
             && self.accepts_chunk()
         {
@@ -285,6 +288,7 @@ impl Store {
             SnapshotState::Idle | SnapshotState::Requested => None,
         };
         self.snapshot = SnapshotState::Idle;
+        self.is_snapshot_awaited = false;
         self.scrubbing.on_snapshot_taken(zxid);
         self.effects.push_back(Effect::SnapshotTaken { zxid, took });
     }
@@ -296,6 +300,7 @@ impl Store {
             self.wal.abandon_snapshot();
         }
         self.snapshot = SnapshotState::Idle;
+        self.is_snapshot_awaited = false;
     }
 
     fn begin_writing(&mut self, now: Instant, source: &mut dyn SnapshotSource) {
