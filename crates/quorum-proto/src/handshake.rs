@@ -9,7 +9,7 @@ use zab_core::DiskMark;
 use zk_types::{Membership, ServerId, Zxid};
 
 /// The version of everything in this crate. See `docs/formats/peer-wire.md` for when it rises.
-pub const PROTOCOL_VERSION: u16 = 9;
+pub const PROTOCOL_VERSION: u16 = 10;
 
 /// The oldest supported version.
 const PROTOCOL_VERSION_OLDEST: u16 = 1;
@@ -169,6 +169,9 @@ pub struct Handshake {
     /// the reply states. On the quorum port it asks the leader to skip the states before it. Since
     /// version 9, and only sent together with [`Handshake::quorum_sum`].
     pub data_size: Option<DataSize>,
+    /// Whether the sender understands [`zab_core::io::Message::SnapAllowance`]. Version 10 says
+    /// this, and adds no bytes. It is only sent together with [`Handshake::quorum_sum`].
+    pub reads_allowance: bool,
 }
 
 /// The process that sent a handshake, and where it runs.
@@ -220,12 +223,14 @@ impl Handshake {
             reads_batches: false,
             quorum_sum: None,
             data_size: None,
+            reads_allowance: false,
         }
     }
 
     fn version(&self) -> u16 {
         if self.process.is_some() && self.reads_batches {
             match (self.quorum_sum, self.data_size) {
+                (Some(_), _) if self.reads_allowance => 10,
                 (Some(_), Some(_)) => 9,
                 (Some(_), None) => 8,
                 (None, _) => 7,
@@ -322,6 +327,7 @@ impl Handshake {
             {
                 handshake.quorum_sum = Some(sum);
                 handshake.data_size = postcard::from_bytes(rest).ok().filter(|_| version >= 9);
+                handshake.reads_allowance = version >= 10;
             }
         }
         Ok(handshake)

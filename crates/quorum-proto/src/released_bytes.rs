@@ -1,4 +1,4 @@
-//! The bytes of release 0.1.7, as `docs/formats/peer-wire.md` describes them. A round trip cannot
+//! The bytes of the releases, as `docs/formats/peer-wire.md` describes them. A round trip cannot
 //! notice a change that both ends make, and such a change breaks a rolling upgrade.
 
 use super::*;
@@ -79,6 +79,7 @@ fn the_messages_of_discovery_and_synchronisation() {
         segments,
     };
     message("05 020506 02 08 01 8280808010", Message::Snap { id, meta });
+    message("18 20", Message::SnapAllowance { requests: 32 });
     message("06 020506 07", Message::SnapWant { id, offset });
     let (bytes, checksum, segments) = (b"x"[..].into(), 9, outline());
     let chunk = Message::SnapChunk {

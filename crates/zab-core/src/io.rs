@@ -32,6 +32,7 @@ pub use crate::message::Message;
 /// - Membership changes: [`ProposeMembers`](Self::ProposeMembers),
 ///   [`VotersHinted`](Self::VotersHinted).
 /// - Slow links: [`Receiving`](Self::Receiving).
+/// - Long links: [`LearnerReadsAllowance`](Self::LearnerReadsAllowance).
 ///
 /// **Server only:** all others. Vivarium's server and `zab-node` use them.
 ///
@@ -315,6 +316,13 @@ pub enum Input {
     PauseExpected {
         /// Initially false.
         is_expected: bool,
+    },
+    /// A learner can read [`Message::SnapAllowance`], which release 0.1.8 and earlier ones cannot.
+    /// Pass this directly after [`Input::Accepted`]. A snapshot then moves at up to 32 chunks per
+    /// round trip instead of two, within [`crate::Settings::learner_backlog_bytes_max`].
+    LearnerReadsAllowance {
+        /// The link.
+        link: LinkId,
     },
 }
 

@@ -2,7 +2,6 @@
 
 use crate::context::{Context, Next};
 use crate::election::{Election, Recipients, Verdict};
-use crate::history::LearnerHistory;
 use crate::interface::{CloseReason, LinkId, Role};
 use crate::io::Note;
 use crate::learners::Waiting;
@@ -298,22 +297,8 @@ impl Looking {
         }
     }
 
-    pub(crate) fn on_reads_heartbeats(&mut self, link: LinkId) {
-        for waiting in self.waiting.values_mut() {
-            waiting.reads_heartbeats |= waiting.link == link;
-        }
-    }
-
-    pub(crate) fn on_learner_skips(&mut self, link: LinkId, zxid: zk_types::Zxid) {
-        if let Some(waiting) = self.waiting.values_mut().find(|it| it.link == link) {
-            waiting.skips_to = zxid;
-        }
-    }
-
-    pub(crate) fn on_learner_history(&mut self, link: LinkId, history: LearnerHistory) {
-        if let Some(waiting) = self.waiting.values_mut().find(|it| it.link == link) {
-            waiting.history = history;
-        }
+    pub(crate) fn waiting_mut(&mut self, link: LinkId) -> Option<&mut Waiting> {
+        self.waiting.values_mut().find(|it| it.link == link)
     }
 
     pub(crate) fn on_disconnected(&mut self, link: LinkId) {

@@ -196,6 +196,11 @@ pub enum Message {
         /// The records, in order.
         records: Batch,
     },
+    /// Leader: precedes `Snap`. Sent only after [`crate::io::Input::LearnerReadsAllowance`].
+    SnapAllowance {
+        /// How many `SnapWant`s may be unanswered. Two always may.
+        requests: u8,
+    },
 }
 
 impl Message {
@@ -226,6 +231,7 @@ impl Message {
             Message::HeartbeatAck => "HEARTBEATACK",
             Message::History { .. } => "HISTORY",
             Message::Proposals { .. } => "PROPOSALS",
+            Message::SnapAllowance { .. } => "SNAPALLOWANCE",
         }
     }
 }

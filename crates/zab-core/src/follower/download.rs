@@ -1,19 +1,23 @@
-//! Downloads a snapshot from the leader. Chunks are requested slightly ahead, and *staged* (written
-//! to a temporary file) on arrival. Staged chunks outlive the connection, so an interrupted
-//! transfer can resume.
+//! Downloads a snapshot from the leader. Chunks are requested far enough ahead to fill the link,
+//! and *staged* (written to a temporary file) on arrival. Staged chunks outlive the connection, so
+//! an interrupted transfer can resume.
 
 use crate::context::Context;
 use crate::follower::{Follower, Refusal, Stage};
 use crate::io::Output;
-use crate::learners::transfer::CHUNK_REQUESTS_MAX;
+use crate::learners::transfer::ALLOWANCE_MIN;
 use crate::message::Message;
 use crate::plan::is_well_formed;
 use alloc::collections::VecDeque;
+use core::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
-use zk_types::{Bytes, SnapshotId, SnapshotMeta};
+use zk_types::{Bytes, Instant, SnapshotId, SnapshotMeta};
 
 /// Chunks that may wait for the disk before no more are asked for.
 const STAGING_MAX: usize = 32;
+
+/// How long chunks should queue on the link at most.
+const QUEUE_TIME_MAX: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Download {
@@ -23,14 +27,42 @@ pub(super) struct Download {
     received: u64,
     /// Length of the last chunk, by which the next offset is guessed.
     stride: u64,
-    /// Offsets that were asked for, in order.
-    requested: VecDeque<u64>,
+    /// Offsets that were asked for, in order, and when.
+    requested: VecDeque<(u64, Instant)>,
+    /// How many requests are kept unanswered: one until the stride is known.
+    window: u8,
+    /// The shortest time that a request has taken.
+    round_trip: Duration,
+}
+
+impl Download {
+    /// Doubles the window in each round trip, until chunks begin to queue. On a slow link, the
+    /// whole allowance would take seconds. Heartbeats that share the link would wait behind it, and
+    /// after the last request the leader would see no progress and drop this server.
+    fn adapt_window(&mut self, took: Duration, tick: Duration, allowance: u8) {
+        self.round_trip = self.round_trip.min(took);
+        let window = if took <= self.round_trip + QUEUE_TIME_MAX.min(tick / 4) {
+            self.window.saturating_add(1)
+        } else {
+            self.window - 1
+        };
+        self.window = window.min(allowance).max(ALLOWANCE_MIN);
+    }
 }
 
 impl Follower {
+    pub(super) fn on_snap_allowance(&mut self, requests: u8) -> Result<(), Refusal> {
+        if !matches!(self.stage, Stage::AwaitingSync) {
+            return Err(Refusal::Illegal);
+        }
+        self.allowance = requests;
+        Ok(())
+    }
+
     pub(super) fn on_snap(
         &mut self,
         cx: &mut Context,
+        now: Instant,
         id: SnapshotId,
         meta: SnapshotMeta,
     ) -> Result<(), Refusal> {
@@ -69,8 +101,10 @@ impl Follower {
             received,
             stride: 0,
             requested: VecDeque::new(),
+            window: 1,
+            round_trip: Duration::MAX,
         });
-        self.request_chunks(cx);
+        self.request_chunks(cx, now);
         self.install_if_complete(cx);
         Ok(())
     }
@@ -78,6 +112,7 @@ impl Follower {
     pub(super) fn on_chunk(
         &mut self,
         cx: &mut Context,
+        now: Instant,
         id: SnapshotId,
         offset: u64,
         bytes: Bytes,
@@ -91,7 +126,8 @@ impl Follower {
             return Err(Refusal::Illegal);
         };
         let length = u64::try_from(bytes.len()).unwrap_or(u64::MAX);
-        let asked = download.requested.pop_front() == Some(offset) && download.id == id;
+        let (wanted, asked_at) = download.requested.pop_front().ok_or(Refusal::Illegal)?;
+        let asked = wanted == offset && download.id == id;
         let intact = xxh3_64(&bytes) == checksum;
         if !asked || length > id.bytes - offset || !intact {
             return Err(Refusal::Illegal);
@@ -103,6 +139,7 @@ impl Follower {
             self.send_snap_done(cx);
             return Ok(());
         }
+        download.adapt_window(now.since(asked_at), cx.settings.tick, self.allowance);
         // A short chunk leaves a gap. Chunks beyond the gap are discarded, and then the gap is
         // requested.
         if offset == download.received {
@@ -110,40 +147,34 @@ impl Follower {
             download.stride = length;
             cx.store.stage(&mut cx.outbox, id, offset, bytes);
         }
-        self.request_chunks(cx);
+        self.request_chunks(cx, now);
         self.install_if_complete(cx);
         Ok(())
     }
 
     /// Requests the next chunks, unless too many are waiting for the disk.
-    pub(crate) fn request_chunks(&mut self, cx: &mut Context) {
+    pub(crate) fn request_chunks(&mut self, cx: &mut Context, now: Instant) {
         let Stage::Downloading(download) = &mut self.stage else {
             return;
         };
-        if cx.store.staging > STAGING_MAX {
+        let Some(room) = STAGING_MAX.checked_sub(cx.store.staging) else {
             return;
-        }
-        if download
-            .requested
-            .front()
-            .is_some_and(|offset| *offset != download.received)
-        {
-            return;
-        }
-        let ahead = if download.stride == 0 {
-            1
-        } else {
-            CHUNK_REQUESTS_MAX
         };
+        let oldest = download.requested.front();
+        if oldest.is_some_and(|(offset, _)| *offset != download.received) {
+            return;
+        }
+        // Requested chunks will wait for the disk too, so a long link takes no more memory.
+        let ahead = usize::from(download.window).min(room + usize::from(ALLOWANCE_MIN));
         while download.requested.len() < ahead {
             let next = match download.requested.back() {
-                Some(last) => last.saturating_add(download.stride),
+                Some((last, _)) => last.saturating_add(download.stride),
                 None => download.received,
             };
             if next >= download.id.bytes {
                 return;
             }
-            download.requested.push_back(next);
+            download.requested.push_back((next, now));
             cx.send(
                 self.link,
                 Message::SnapWant {

@@ -171,6 +171,7 @@ impl Follower {
             | Message::LeaderInfo { .. }
             | Message::Diff
             | Message::Trunc { .. }
+            | Message::SnapAllowance { .. }
             | Message::Snap { .. }
             | Message::SnapChunk { .. }
             | Message::Proposal { .. }

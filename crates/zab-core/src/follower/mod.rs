@@ -24,6 +24,7 @@ use crate::context::{Context, Next};
 use crate::history::History;
 use crate::interface::{CloseReason, LinkId, Role, SyncTag};
 use crate::io::Note;
+use crate::learners::transfer::ALLOWANCE_MIN;
 use crate::message::{Message, Notification, PeerState, Vote};
 use crate::server_set::ServerSet;
 use crate::setbacks::Event;
@@ -55,6 +56,8 @@ pub(crate) struct Follower {
     acked: Zxid,
     /// Outstanding chunks of a finished transfer, to be discarded on arrival.
     late_chunks: usize,
+    /// How many unanswered chunk requests the leader allows.
+    allowance: u8,
     /// Empty if the leader runs an earlier release.
     leader_history: History,
     /// Whether this server is persisting the return of its vote after a disk loss.
@@ -153,6 +156,7 @@ impl Follower {
             epoch: Epoch(0),
             acked: Zxid::ZERO,
             late_chunks: 0,
+            allowance: ALLOWANCE_MIN,
             leader_history: History::default(),
             readmission: Readmission::None,
             syncs: VecDeque::new(),
@@ -315,13 +319,14 @@ impl Follower {
             Message::History { history } => self.on_history(cx, history),
             Message::Diff => self.on_diff(),
             Message::Trunc { to } => self.on_trunc(cx, to),
-            Message::Snap { id, meta } => self.on_snap(cx, id, meta),
+            Message::SnapAllowance { requests } => self.on_snap_allowance(requests),
+            Message::Snap { id, meta } => self.on_snap(cx, now, id, meta),
             Message::SnapChunk {
                 id,
                 offset,
                 bytes,
                 checksum,
-            } => self.on_chunk(cx, id, offset, bytes, checksum),
+            } => self.on_chunk(cx, now, id, offset, bytes, checksum),
             Message::Proposal { record } => self.on_proposals(cx, record.into()),
             Message::Proposals { records } => self.on_proposals(cx, records),
             Message::Commit { zxid } => self.on_commit(cx, zxid),

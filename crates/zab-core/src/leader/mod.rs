@@ -247,6 +247,7 @@ impl Leader {
             | Message::LeaderInfo { .. }
             | Message::Diff
             | Message::Trunc { .. }
+            | Message::SnapAllowance { .. }
             | Message::Snap { .. }
             | Message::SnapChunk { .. }
             | Message::Proposal { .. }

@@ -28,6 +28,8 @@ pub(crate) struct Learner {
     pub(crate) heard_at: Instant,
     /// See [`crate::Handshake::reads_heartbeats`].
     pub(crate) reads_heartbeats: bool,
+    /// See [`crate::io::Input::LearnerReadsAllowance`].
+    pub(crate) reads_allowance: bool,
     pub(crate) history: LearnerHistory,
     /// See [`crate::io::Input::LearnerSkips`].
     pub(crate) skips_to: Zxid,
@@ -155,6 +157,7 @@ impl Learner {
             confirmation: Confirmation::Given,
             heard_at: now,
             reads_heartbeats: false,
+            reads_allowance: false,
             skips_to: Zxid::ZERO,
             history: LearnerHistory::default(),
             progress_at: now,

@@ -21,6 +21,7 @@ pub(crate) struct Waiting {
     pub(crate) link: LinkId,
     pub(crate) info: Option<(Epoch, Standing)>,
     pub(crate) reads_heartbeats: bool,
+    pub(crate) reads_allowance: bool,
     pub(crate) history: LearnerHistory,
     pub(crate) skips_to: Zxid,
 }
@@ -31,6 +32,7 @@ impl Waiting {
             link,
             info: None,
             reads_heartbeats: false,
+            reads_allowance: false,
             history: LearnerHistory::default(),
             skips_to: Zxid::ZERO,
         }
@@ -226,6 +228,7 @@ impl Learners {
     pub(crate) fn adopt(&mut self, waiting: &Waiting) {
         if let Some(learner) = self.by_link.get_mut(&waiting.link) {
             learner.reads_heartbeats = waiting.reads_heartbeats;
+            learner.reads_allowance = waiting.reads_allowance;
             learner.history = waiting.history;
             learner.skips_to = waiting.skips_to;
         }

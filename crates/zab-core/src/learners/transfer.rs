@@ -12,8 +12,12 @@ use alloc::vec::Vec;
 use xxhash_rust::xxh3::xxh3_64;
 use zk_types::{Bytes, Instant, SnapshotId, SnapshotMeta, Zxid, mutant};
 
-/// The most outstanding chunk requests per learner.
-pub(crate) const CHUNK_REQUESTS_MAX: usize = 2;
+/// The unanswered chunk requests that every release allows. Up to 0.1.8, a third costs the learner
+/// its link.
+pub(crate) const ALLOWANCE_MIN: u8 = 2;
+
+/// A learner has no memory for many more.
+const ALLOWANCE_MAX: u8 = 32;
 
 impl Learners {
     /// Offers a snapshot newer than `common`, the last record that both logs share. Requests a new
@@ -106,10 +110,11 @@ impl Learners {
         offset: u64,
     ) -> Result<(), ()> {
         let learner = self.by_link.get_mut(&link).ok_or(())?;
+        let allowed = usize::from(allowance(cx, learner));
         let LearnerStage::Transfer(upload) = &mut learner.stage else {
             return Err(());
         };
-        if upload.id != id || offset >= id.bytes || upload.requests.len() >= CHUNK_REQUESTS_MAX {
+        if upload.id != id || offset >= id.bytes || upload.requests.len() >= allowed {
             return Err(());
         }
         let ticket = cx.store.next_ticket();
@@ -186,7 +191,23 @@ impl Learners {
     }
 }
 
+/// How many of a learner's requests may be unanswered. Their chunks take the memory of its backlog,
+/// which is empty during a transfer.
+fn allowance(cx: &Context, learner: &Learner) -> u8 {
+    mutant!("two-chunks-per-round-trip", return ALLOWANCE_MIN);
+    if !learner.reads_allowance {
+        return ALLOWANCE_MIN;
+    }
+    let chunk_bytes = usize::try_from(cx.settings.chunk_bytes).unwrap_or(usize::MAX);
+    let chunks = u8::try_from(cx.settings.learner_backlog_bytes_max / chunk_bytes);
+    chunks.map_or(ALLOWANCE_MAX, |it| it.clamp(ALLOWANCE_MIN, ALLOWANCE_MAX))
+}
+
 fn offer(cx: &mut Context, learner: &mut Learner, id: SnapshotId, meta: SnapshotMeta) {
+    let requests = allowance(cx, learner);
+    if requests > ALLOWANCE_MIN {
+        cx.send(learner.link, Message::SnapAllowance { requests });
+    }
     cx.send(learner.link, Message::Snap { id, meta });
     learner.stage = LearnerStage::Transfer(Upload::new(id));
 }

@@ -33,6 +33,7 @@ impl Zab {
                 Next::Stay
             }
             Input::LearnerSkips { link, zxid } => self.on_learner_skips(link, zxid),
+            Input::LearnerReadsAllowance { link } => self.on_learner_reads_allowance(link),
             Input::Notification { .. } | Input::VotersHinted { .. } if cx.has_withdrawn => {
                 Next::Stay
             }
@@ -203,7 +204,7 @@ impl Zab {
             Input::Staged => {
                 cx.store.on_staged();
                 if let RoleState::Following(follower) = &mut self.role {
-                    follower.request_chunks(cx);
+                    follower.request_chunks(cx, now);
                 }
                 Next::Stay
             }

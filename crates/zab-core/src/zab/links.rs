@@ -6,6 +6,7 @@ use crate::handshake::Handshake;
 use crate::history::{LearnerHistory, Outline};
 use crate::interface::{CloseReason, LinkId, Role};
 use crate::io::Note;
+use crate::learners::Waiting;
 use zk_types::{Instant, ServerId};
 
 impl Zab {
@@ -87,16 +88,16 @@ impl Zab {
             is_supported: true,
             label: outline.label,
         };
-        if let RoleState::Looking(looking) = &mut self.role {
-            looking.on_learner_history(link, history);
+        if let Some(waiting) = self.waiting_mut(link) {
+            waiting.history = history;
         } else if let Some(learner) = self.role.learner_mut(link) {
             learner.history = history;
         }
     }
 
     pub(super) fn on_learner_skips(&mut self, link: LinkId, zxid: zk_types::Zxid) -> Next {
-        if let RoleState::Looking(looking) = &mut self.role {
-            looking.on_learner_skips(link, zxid);
+        if let Some(waiting) = self.waiting_mut(link) {
+            waiting.skips_to = zxid;
         } else if let Some(learner) = self.role.learner_mut(link) {
             learner.skips_to = zxid;
         }
@@ -104,10 +105,26 @@ impl Zab {
     }
 
     pub(crate) fn note_reads_heartbeats(&mut self, link: LinkId) {
-        if let RoleState::Looking(looking) = &mut self.role {
-            looking.on_reads_heartbeats(link);
+        if let Some(waiting) = self.waiting_mut(link) {
+            waiting.reads_heartbeats = true;
         } else if let Some(learner) = self.role.learner_mut(link) {
             learner.reads_heartbeats = true;
         }
+    }
+
+    pub(super) fn on_learner_reads_allowance(&mut self, link: LinkId) -> Next {
+        if let Some(waiting) = self.waiting_mut(link) {
+            waiting.reads_allowance = true;
+        } else if let Some(learner) = self.role.learner_mut(link) {
+            learner.reads_allowance = true;
+        }
+        Next::Stay
+    }
+
+    fn waiting_mut(&mut self, link: LinkId) -> Option<&mut Waiting> {
+        let RoleState::Looking(looking) = &mut self.role else {
+            return None;
+        };
+        looking.waiting_mut(link)
     }
 }

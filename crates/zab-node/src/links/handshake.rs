@@ -103,6 +103,7 @@ impl Links {
         handshake.members_version = Some(self.newest.version());
         handshake.reads_heartbeats = true;
         handshake.reads_batches = true;
+        handshake.reads_allowance = true;
         handshake.history = self.history_bytes();
         handshake.former_address = self.addresses.former.get(&recipient).cloned();
         handshake
@@ -219,6 +220,10 @@ impl Links {
             peer: server,
             handshake: stated,
         }));
+        if handshake.reads_allowance {
+            let input = ZabInput::LearnerReadsAllowance { link: protocol };
+            self.effects.push_back(Effect::Zab(input));
+        }
         if let Some(size) = handshake.data_size {
             self.effects.push_back(Effect::Zab(ZabInput::LearnerSkips {
                 link: protocol,

@@ -20,6 +20,7 @@ mod serde_types;
 mod shared_records;
 mod shell_mistakes;
 mod single;
+mod transfers;
 mod versions;
 mod wire;
 

@@ -58,6 +58,7 @@ fn describe_unparsed(
             19 => return application.describe(&mut bytes, is_from_learner, None),
             21 => "heartbeat ack",
             22 => "history id and epoch nonces",
+            24 => "snapallowance",
             _ => return Err(Malformed),
         },
         4 => "members",

@@ -528,9 +528,12 @@ impl Fuzzer {
                 round: number,
                 committed: self.random.pick(&[Zxid::ZERO, zxid]),
             },
-            22 => match self.random.below(3) {
+            22 => match self.random.below(4) {
                 0 => Message::Pong { round: number },
                 1 => Message::Sync { serial: number },
+                2 => Message::SnapAllowance {
+                    requests: self.random.pick(&[0, 3, u8::MAX]),
+                },
                 _ => Message::App {
                     bytes: Bytes::from([1]),
                 },

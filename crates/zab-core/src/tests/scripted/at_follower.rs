@@ -59,7 +59,7 @@ pub(super) fn following() -> Connected {
     (machine, link)
 }
 
-fn snapshot(bytes: &[u8]) -> (SnapshotId, SnapshotMeta) {
+pub(super) fn snapshot(bytes: &[u8]) -> (SnapshotId, SnapshotMeta) {
     let zxid = z(2, 5);
     let id = SnapshotId {
         zxid,
@@ -277,11 +277,11 @@ fn a_follower_rejects_unknown_commits_and_unsolicited_replies() {
 }
 
 /// The offsets of the chunks that the server has requested.
-fn requested_offsets(machine: &mut Machine) -> Vec<u64> {
+pub(super) fn requested_offsets(machine: &mut Machine) -> Vec<u64> {
     select!(machine.messages(), Message::SnapWant { offset, .. } => offset)
 }
 
-fn chunk(id: SnapshotId, offset: u64, bytes: &[u8]) -> Message {
+pub(super) fn chunk(id: SnapshotId, offset: u64, bytes: &[u8]) -> Message {
     Message::SnapChunk {
         id,
         offset,

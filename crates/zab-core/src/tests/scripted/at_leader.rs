@@ -31,7 +31,7 @@ pub(super) fn send_info(machine: &mut Machine, peer: u64, promise: Promise) {
     machine.recv(link(peer), Message::FollowerInfo { accepted, standing });
 }
 
-fn ack_epoch(zxids: &[Zxid], counted: bool) -> Message {
+pub(super) fn ack_epoch(zxids: &[Zxid], counted: bool) -> Message {
     Message::AckEpoch {
         segments: segments_of(zxids),
         base: Zxid::ZERO,

@@ -40,7 +40,7 @@ fn following_with_two_observers() -> Machine {
     ))
 }
 
-fn follow(mut machine: Machine) -> Machine {
+pub(super) fn follow(mut machine: Machine) -> Machine {
     machine.suggest(1);
     let (link, peer) = (LEADER, ServerId(1));
     machine.step(Input::Connected { link, peer });

@@ -1,5 +1,6 @@
 //! Tests of a single server, in which the test plays its peers and its disk.
 
+mod allowance;
 mod at_follower;
 mod at_leader;
 mod batches;

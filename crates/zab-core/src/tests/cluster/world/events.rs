@@ -213,6 +213,10 @@ impl World {
             handshake: self.nodes[&from].zab.as_ref().unwrap().handshake(),
         };
         self.handle(to, input);
+        // In random walks, the other pairs behave as if one of them ran release 0.1.8.
+        if self.setup.fault_every > 0 && from.0 % 2 != to.0 % 2 {
+            self.handle(to, Input::LearnerReadsAllowance { link: accepted });
+        }
         self.handle(from, Input::Connected { link, peer: to });
     }
 

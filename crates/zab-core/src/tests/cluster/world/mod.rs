@@ -589,6 +589,7 @@ impl World {
             Message::LeaderInfo { .. }
             | Message::Diff
             | Message::Trunc { .. }
+            | Message::SnapAllowance { .. }
             | Message::Snap { .. }
             | Message::SnapWant { .. }
             | Message::SnapChunk { .. }

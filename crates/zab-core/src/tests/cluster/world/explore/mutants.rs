@@ -140,6 +140,7 @@ const NOT_ABOUT_SAFETY: &[&str] = &[
     "stale-server-elects-a-former-voter",
     "standalone-run-outlasts-growth",
     "standalone-runs-never-yield",
+    "two-chunks-per-round-trip",
     "unreachable-empty-server-always-elected",
     "unreachable-voter-waits-for-votes",
     "unused-standalone-run-conflicts",
