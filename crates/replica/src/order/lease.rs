@@ -149,7 +149,7 @@ impl Order {
 
     /// Withholds a resumed session's output until it is confirmed, because a deposed leader would
     /// accept the handshake too.
-    pub(super) fn await_lease(&mut self, conn: ConnId) {
+    pub(crate) fn await_lease(&mut self, conn: ConnId) {
         self.send_until(conn, Instant::ZERO);
     }
 

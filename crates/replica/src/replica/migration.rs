@@ -396,6 +396,12 @@ impl Replica {
             self.work.push_back(Work::Zab(ZabInput::Sync { tag }));
         }
         self.rejoin();
+        mutant!("cutover-exempts-from-the-lease", return);
+        // Apache grants no leases. Without a limit, these clients would be answered until their
+        // sessions are first confirmed, even if this server is cut off and they expire meanwhile.
+        for (conn, _) in self.clients.timeouts(self.state.sessions()) {
+            self.order.await_lease(conn);
+        }
     }
 }
 
