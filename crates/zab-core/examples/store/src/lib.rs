@@ -15,7 +15,7 @@ use storage::Storage;
 use wal::{Disk, DiskTask, RecoveryError, TaskId};
 use zab_core::io::{Input, Output};
 use zab_core::{ChaCha8Rng, Ensemble, Handshake, QuorumRule, Record, Role, SeedableRng};
-use zab_core::{ServerId, Settings, SyncTag, Zab, Zxid};
+use zab_core::{LearnerState, ServerId, Settings, SyncTag, Zab, Zxid};
 use znode_tree::{CreateOp, Op, Pending, Refusal, Requester, Txn, TxnHeader};
 
 pub const VOTERS: [ServerId; 3] = [ServerId(1), ServerId(2), ServerId(3)];
@@ -57,18 +57,41 @@ pub enum Reply {
 /// A client's address, and its number for the request.
 pub type Caller = (SocketAddr, u64);
 
+pub struct Sizes {
+    /// The size of a log file.
+    pub segment_bytes: u64,
+    /// How much of the log stays in memory. A server that lags further is sent a snapshot.
+    pub window_bytes: usize,
+    /// How much of a snapshot is sent in one message.
+    pub chunk_bytes: u32,
+    /// The transactions between snapshots. For large ones, see `Wal::log_bytes_since_snapshot`.
+    pub snapshot_txns: u64,
+}
+
+impl Default for Sizes {
+    fn default() -> Sizes {
+        Sizes {
+            segment_bytes: 4 << 20,
+            window_bytes: 16 << 20,
+            chunk_bytes: 64 << 10,
+            snapshot_txns: 100_000,
+        }
+    }
+}
+
 pub struct Server {
+    sizes: Sizes,
     zab: Zab,
     storage: Storage,
     term: Term,
     last_sync: SyncTag,
+    /// When the work that is done once a second is next due.
+    upkeep_due: Instant,
     pub state: State,
     /// `Notify`, `Dial`, `Send` and `Close`, for the shell to carry out.
     pub network: Vec<Output>,
     /// For the shell to send.
     pub replies: Vec<(Caller, Reply)>,
-    /// A deliberate bug, which a test switches on to show that the checker finds it.
-    pub refuses_at_once: bool,
 }
 
 /// All that ends with a role. Clients that are still waiting then time out.
@@ -91,20 +114,31 @@ impl Server {
         seed: u64,
         now: Instant,
     ) -> Result<Server, RecoveryError<D::Error>> {
-        let (storage, state, recovered) = Storage::recover(me, disk, seed)?;
+        Server::start_with(me, disk, seed, now, Sizes::default())
+    }
+
+    /// Like [`Server::start`], with other sizes.
+    pub fn start_with<D: Disk>(
+        me: ServerId,
+        disk: &mut D,
+        seed: u64,
+        now: Instant,
+        sizes: Sizes,
+    ) -> Result<Server, RecoveryError<D::Error>> {
+        let (storage, state, recovered) = Storage::recover(me, disk, seed, sizes.segment_bytes)?;
         let voters = Ensemble::Voters(QuorumRule::majority(VOTERS));
         let mut settings = Settings::recommended(me, voters, storage.history());
-        // Tiny, so that a server often catches up from a snapshot of several chunks.
-        (settings.window_bytes_max, settings.chunk_bytes) = (4_000, 128);
+        (settings.window_bytes_max, settings.chunk_bytes) = (sizes.window_bytes, sizes.chunk_bytes);
         let mut server = Server {
+            sizes,
             zab: Zab::start(settings, recovered, ChaCha8Rng::seed_from_u64(seed), now),
             storage,
             term: Term::default(),
             last_sync: SyncTag(0),
+            upkeep_due: now,
             state,
             network: Vec::new(),
             replies: Vec::new(),
-            refuses_at_once: false,
         };
         server.drain(now);
         Ok(server)
@@ -152,11 +186,15 @@ impl Server {
         match request {
             // No two transactions share a zxid, so it makes a unique session id.
             Request::OpenSession => requester.session = SessionId(zxid.0.cast_signed()),
+            // Clients send their writes straight to the leader, and only writes renew a session.
+            // Followers that forwarded them would need `Owners` and `Touches`.
             _ => requester.session_check = expiry.check_and_touch(session, now),
+        }
+        if op == Op::CloseSession {
+            expiry.mark_closing(session);
         }
         match self.propose(now, zxid, &requester, &op) {
             Ok(()) => drop(self.term.writes.insert(zxid, caller)),
-            Err(code) if self.refuses_at_once => self.replies.push((caller, Reply::Refused(code))),
             // A refusal is a read. `NodeExists` may rest on a pending create that never commits,
             // or on the tree of a leader that has been replaced. The client would learn of a
             // znode that does not exist.
@@ -172,7 +210,9 @@ impl Server {
         requester: &Requester,
         op: &Op,
     ) -> Result<(), ErrorCode> {
-        let time = WallTime(now.as_millis().cast_signed());
+        // No reply has a `Stat`, and there are no TTL or container znodes to expire. For any of
+        // those, pass the wall clock: `now` means nothing on another server.
+        let time = WallTime(0);
         let txn = match (self.state.tree).prepare(&mut self.term.pending, requester, zxid, time, op)
         {
             Ok(txn) => txn,
@@ -208,12 +248,18 @@ impl Server {
 
     pub fn on_timeout(&mut self, now: Instant) {
         self.step(now, Input::Timeout);
-        self.term.pending.renew_effort();
+        // The protocol's timers are frequent enough, so this needs no deadline of its own.
+        if now >= self.upkeep_due {
+            self.upkeep_due = now + Duration::from_secs(1);
+            self.term.pending.renew_effort();
+            // Without this, a server whose volume is mounted late would never notice its files.
+            self.storage.wal.repeat_verdict();
+        }
         let expired = self.term.expiry.as_mut().map(|expiry| expiry.expire(now));
         for session in expired.into_iter().flatten() {
             if let Some(zxid) = self.zab.next_zxid() {
-                // This is refused only if the client's own close is already pending.
-                let _ = self.propose(now, zxid, &Requester::new(session, &[]), &Op::CloseSession);
+                self.propose(now, zxid, &Requester::new(session, &[]), &Op::CloseSession)
+                    .expect("a close is never refused");
             }
         }
     }
@@ -269,6 +315,10 @@ impl Server {
                 self.term = Term::default();
                 self.term.is_serving =
                     matches!(role, Role::Leading { .. } | Role::Following { .. });
+                if self.term.is_serving {
+                    // It may have caught up from a log, without the rest of a snapshot.
+                    self.storage.abandon_download();
+                }
                 if let Role::Leading { .. } = role {
                     // A new leader knows no deadlines, so each session gets its full timeout.
                     let expiry = self
@@ -300,8 +350,9 @@ impl Server {
             expiry.apply(&header, &txn, now);
             self.term.pending.settle(header.zxid);
         }
-        // Often, so that a short test takes many. See also `Wal::log_bytes_since_snapshot`.
-        if header.zxid.counter().is_multiple_of(50) {
+        self.storage.txns_since_snapshot += 1;
+        // New snapshots retire the one being sent, so under steady writes no transfer would end.
+        if self.storage.txns_since_snapshot >= self.sizes.snapshot_txns && !self.sends_snapshot() {
             let begun = self.storage.take_snapshot(&mut self.state);
             begun.expect("a delivered record is in the log");
         }
@@ -312,6 +363,11 @@ impl Server {
             };
             self.replies.push((caller, reply));
         }
+    }
+
+    fn sends_snapshot(&self) -> bool {
+        let learners = self.zab.summary().learners;
+        learners.iter().any(|it| it.state == LearnerState::Transfer)
     }
 }
 

@@ -6,9 +6,6 @@ use wal::{Refused, SnapshotMeta, SnapshotSink};
 use zab_core::{Record, RecordBody};
 use znode_tree::{Loader, Tree, TreeConfig, Txn, TxnHeader};
 
-/// Use a random key if clients that you do not trust choose the paths.
-const HASH_KEY: [u64; 2] = [1, 2];
-
 /// Equal on all servers that have applied the same records.
 pub struct State {
     pub tree: Tree,
@@ -17,17 +14,15 @@ pub struct State {
     pub applied: SnapshotMeta,
 }
 
-impl Default for State {
-    fn default() -> State {
+impl State {
+    fn new(hash_key: [u64; 2]) -> State {
         State {
-            tree: Tree::new(TreeConfig::new(HASH_KEY)),
+            tree: Tree::new(TreeConfig::new(hash_key)),
             sessions: Sessions::new(),
             applied: SnapshotMeta::default(),
         }
     }
-}
 
-impl State {
     /// Applies a committed record. Returns its transaction, unless it is the protocol's own.
     pub(crate) fn apply(&mut self, record: &Record) -> Option<(TxnHeader, Txn)> {
         (self.applied.zxid, self.applied.chain) = (record.zxid, record.chain);
@@ -53,10 +48,26 @@ impl State {
 }
 
 /// Loads a snapshot, at a start or from the leader.
-#[derive(Default)]
 pub(crate) struct Loading {
-    pub(crate) state: State,
+    state: State,
     bytes: Vec<u8>,
+    hash_key: [u64; 2],
+}
+
+impl Loading {
+    /// `hash_key` is random, so that clients cannot choose paths that collide.
+    pub(crate) fn new(hash_key: [u64; 2]) -> Loading {
+        Loading {
+            state: State::new(hash_key),
+            bytes: Vec::new(),
+            hash_key,
+        }
+    }
+
+    /// Returns the loaded state, and frees the bytes.
+    pub(crate) fn take(&mut self) -> State {
+        std::mem::replace(self, Loading::new(self.hash_key)).state
+    }
 }
 
 impl SnapshotSink for Loading {
@@ -73,7 +84,7 @@ impl SnapshotSink for Loading {
     fn end(&mut self) -> Result<(), Refused> {
         let (sessions, tree): (Vec<(SessionId, i32)>, _) =
             postcard::take_from_bytes(&self.bytes).map_err(refused)?;
-        let mut loader = Loader::new(TreeConfig::new(HASH_KEY));
+        let mut loader = Loader::new(TreeConfig::new(self.hash_key));
         loader.push(tree).map_err(refused)?;
         self.state.tree = loader.finish().map_err(refused)?;
         self.state.sessions = Sessions::from_entries(sessions);
@@ -81,7 +92,7 @@ impl SnapshotSink for Loading {
     }
 
     fn discard(&mut self) {
-        *self = Loading::default();
+        self.take();
     }
 }
 

@@ -3,13 +3,15 @@
 use crate::encode;
 use crate::state::{Loading, State};
 use wal::{
-    Disk, Misuse, RecoveryError, Repair, Replacement, Settled, SnapshotReader, Wal, WalConfig,
+    Disk, Misuse, RecoveryError, Repair, Replacement, Settled, SnapshotReader, SnapshotSink, Wal,
+    WalConfig,
 };
 use zab_core::io::{Input, Output};
 use zab_core::{History, Recovered, ServerId, Ticket};
 
 pub(crate) struct Storage {
     pub(crate) wal: Wal,
+    pub(crate) txns_since_snapshot: u64,
     /// The leader's snapshot, as far as it has arrived.
     download: (SnapshotReader, Loading),
 }
@@ -20,19 +22,25 @@ impl Storage {
         me: ServerId,
         disk: &mut D,
         seed: u64,
+        segment_bytes: u64,
     ) -> Result<(Storage, State, Recovered), RecoveryError<D::Error>> {
         let mut config = WalConfig::with_repair(me, Repair::Peers);
-        config.segment_bytes = WalConfig::SEGMENT_BYTES_MIN;
-        let mut loading = Loading::default();
+        config.segment_bytes = segment_bytes;
+        let mut loading = Loading::new([seed, !seed]);
         let (wal, found) = Wal::recover(config, disk, seed, &mut loading)?;
-        let download = Default::default();
+        let state = loading.take();
+        let storage = Storage {
+            wal,
+            txns_since_snapshot: 0,
+            download: (SnapshotReader::default(), loading),
+        };
         let recovered = Recovered {
             promise: found.promise,
             base: found.base,
             records: found.records,
             committed: found.committed,
         };
-        Ok((Storage { wal, download }, loading.state, recovered))
+        Ok((storage, state, recovered))
     }
 
     /// The last `WriteHistory` before this start.
@@ -67,7 +75,7 @@ impl Storage {
             }
             Output::StageSnapshot { id, offset, bytes } => {
                 if offset == 0 {
-                    self.download = Default::default();
+                    self.download.0 = SnapshotReader::default();
                 }
                 // After an error, the reader never finishes.
                 let _ = self.download.0.push(&bytes, &mut self.download.1);
@@ -87,7 +95,17 @@ impl Storage {
         Ok(())
     }
 
+    pub(crate) fn abandon_download(&mut self) {
+        self.download.0 = SnapshotReader::default();
+        self.download.1.discard();
+        self.wal.abandon_staged();
+    }
+
+    /// This need not wait for `Wal::has_issued`: without `Settings::delivers_ahead_of_disk`, a
+    /// delivered record is durable. Nor can it overlap an install, during which the protocol
+    /// neither delivers nor asks for a snapshot.
     pub(crate) fn take_snapshot(&mut self, state: &mut State) -> Result<(), Misuse> {
+        self.txns_since_snapshot = 0;
         self.wal.try_begin_snapshot(state.applied.clone())?;
         self.wal.try_snapshot_chunk(&state.save())?;
         self.wal.try_finish_snapshot()
@@ -109,7 +127,8 @@ impl Storage {
             Settled::Staged => Input::Staged,
             Settled::InstallFailed(ticket) => Input::InstallFailed { ticket: of(ticket) },
             Settled::Installed(ticket) => {
-                *state = std::mem::take(&mut self.download).1.state;
+                self.download.0 = SnapshotReader::default();
+                *state = self.download.1.take();
                 Input::Installed {
                     ticket: of(ticket),
                     members: None,

@@ -1,18 +1,19 @@
 //! Three servers and three clients under turmoil, with partitions, disk errors and power cuts.
 
 mod client;
+mod duties;
 mod model;
 mod shell;
 
 use client::Client;
 use model::{PATHS, Znode};
 use porcupine_rs::{Operation, check_operations};
-use session::{ErrorCode, SessionId};
-use shell::{Machine, host};
+use session::{ErrorCode, Instant, SessionId};
+use shell::{Machine, OnRequest, host};
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
-use store::{Reply, Request, VOTERS};
+use store::{Caller, Reply, Request, Server, VOTERS};
 
 const FAULTS_END: Duration = Duration::from_secs(30);
 
@@ -27,7 +28,7 @@ fn the_store_is_linearizable_under_faults() -> turmoil::Result {
     assert!(!seeds.is_empty(), "SEEDS has no seed");
     for seed in seeds {
         print!("seed {seed}: ");
-        let history = simulate(seed, false)?;
+        let history = simulate(seed, Server::on_request)?;
         assert!(
             check_operations(&history),
             "seed {seed} is not linearizable"
@@ -37,12 +38,10 @@ fn the_store_is_linearizable_under_faults() -> turmoil::Result {
     Ok(())
 }
 
-/// About one seed in ten shows this. A change to the crates may change which ones do, so the search
-/// goes on after the saved one.
 #[test]
 fn refusals_that_are_sent_at_once_are_not_linearizable() -> turmoil::Result {
-    for seed in 9..109 {
-        if !check_operations(&simulate(seed, true)?) {
+    for seed in 0..100 {
+        if !check_operations(&simulate(seed, refuse_at_once)?) {
             println!("seed {seed} is not linearizable if refusals are sent at once");
             return Ok(());
         }
@@ -50,8 +49,23 @@ fn refusals_that_are_sent_at_once_are_not_linearizable() -> turmoil::Result {
     Err("the checker has accepted every history".into())
 }
 
-/// Returns what the clients saw.
-fn simulate(seed: u64, refuses_at_once: bool) -> turmoil::Result<Vec<Operation<Znode>>> {
+/// A deliberate bug: it refuses a write from this server's own tree, which may be stale.
+fn refuse_at_once(
+    server: &mut Server,
+    now: Instant,
+    caller: Caller,
+    session: SessionId,
+    request: Request,
+) {
+    if let Request::Set { path, .. } | Request::Delete { path } = &request
+        && let Err(code) = server.state.tree.exists(path, &[])
+    {
+        return server.replies.push((caller, Reply::Refused(code)));
+    }
+    server.on_request(now, caller, session, request);
+}
+
+fn start(seed: u64, on_request: OnRequest) -> (turmoil::Sim<'static>, [Rc<RefCell<Machine>>; 3]) {
     fastrand::seed(seed);
     let mut builder = turmoil::Builder::new();
     builder.rng_seed(seed).simulation_duration(Duration::MAX);
@@ -62,9 +76,15 @@ fn simulate(seed: u64, refuses_at_once: bool) -> turmoil::Result<Vec<Operation<Z
     let machines = VOTERS.map(|_| Rc::new(RefCell::new(Machine::default())));
     for (id, machine) in VOTERS.into_iter().zip(machines.clone()) {
         sim.host(host(id), move || {
-            shell::run(id, machine.clone(), refuses_at_once)
+            shell::run(id, machine.clone(), on_request)
         });
     }
+    (sim, machines)
+}
+
+/// Returns what the clients saw.
+fn simulate(seed: u64, on_request: OnRequest) -> turmoil::Result<Vec<Operation<Znode>>> {
+    let (mut sim, machines) = start(seed, on_request);
     let history = Rc::new(RefCell::new(Vec::new()));
     let seen = history.clone();
     sim.client("clients", async move {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::rc::Rc;
 use std::time::Duration;
-use store::{Request, Server, encode};
+use store::{Caller, Request, Server, Sizes, encode};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc::{
     UnboundedReceiver as Receiver, UnboundedSender as Sender, unbounded_channel as channel,
@@ -21,11 +21,22 @@ use zab_core::{Instant, LinkId, Notification, ServerId, Zxid};
 
 pub const PORT: u16 = 2181;
 
+/// Tiny, so that a short run fills many log files, and often sends a snapshot of several chunks.
+pub const SIZES: Sizes = Sizes {
+    segment_bytes: 4_096,
+    window_bytes: 4_000,
+    chunk_bytes: 128,
+    snapshot_txns: 50,
+};
+
 #[derive(Serialize, Deserialize)]
 pub enum Datagram {
     Election(ServerId, Notification),
     Client(u64, SessionId, Request),
 }
+
+/// [`Server::on_request`], unless a test replaces it.
+pub type OnRequest = fn(&mut Server, Instant, Caller, SessionId, Request);
 
 /// What outlives a crash.
 #[derive(Default)]
@@ -53,16 +64,16 @@ pub fn now() -> Instant {
 pub async fn run(
     me: ServerId,
     machine: Rc<RefCell<Machine>>,
-    refuses_at_once: bool,
+    on_request: OnRequest,
 ) -> turmoil::Result {
     let udp = UdpSocket::bind(("0.0.0.0", PORT)).await?;
     let listener = TcpListener::bind(("0.0.0.0", PORT)).await?;
+    let seed = fastrand::u64(..);
     let mut server =
-        match Server::start(me, &mut machine.borrow_mut().disk, fastrand::u64(..), now()) {
+        match Server::start_with(me, &mut machine.borrow_mut().disk, seed, now(), SIZES) {
             Err(RecoveryError::Disk { .. }) => return Ok(()),
             started => started?,
         };
-    server.refuses_at_once = refuses_at_once;
     let (events, mut inbox) = channel();
     let (mut links, mut lanes) = (BTreeMap::new(), BTreeMap::new());
     // The protocol numbers dialled links upwards.
@@ -128,7 +139,7 @@ pub async fn run(
                         server.step(now(), Input::Notification { from, notification });
                     }
                     Datagram::Client(number, session, request) => {
-                        server.on_request(now(), (sender, number), session, request);
+                        on_request(&mut server, now(), (sender, number), session, request);
                     }
                 }
             }
