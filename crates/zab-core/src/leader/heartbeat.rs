@@ -20,13 +20,15 @@ impl Leader {
     pub(super) fn begin_heartbeats(&mut self, cx: &mut Context, now: Instant, link: LinkId) {
         let timeout_ms = self.timeout_ms(cx);
         let learner = &self.learners.by_link[&link];
-        if let Some(timeout) = cx.settings.failover_timeout_in_effect()
-            && learner.reads_heartbeats
-        {
+        let timeout = cx.settings.failover_timeout_in_effect();
+        if timeout.is_some() || cx.expects_pause {
             learner.send_heartbeat(cx, timeout_ms);
-            if !cx.timers.is_set(Timer::Heartbeat) {
-                cx.set_timer(Timer::Heartbeat, now + timeout / HEARTBEATS_PER_TIMEOUT);
-            }
+        }
+        if let Some(timeout) = timeout
+            && learner.reads_heartbeats
+            && !cx.timers.is_set(Timer::Heartbeat)
+        {
+            cx.set_timer(Timer::Heartbeat, now + timeout / HEARTBEATS_PER_TIMEOUT);
         }
     }
 
@@ -36,7 +38,7 @@ impl Leader {
         cx.set_timer(Timer::Heartbeat, now + timeout / HEARTBEATS_PER_TIMEOUT);
         let timeout_ms = self.timeout_ms(cx);
         self.learners.send_heartbeats(cx, timeout_ms);
-        if timeout_ms > 0 && self.is_isolated(cx, now, timeout * 3 / 2) {
+        if timeout_ms > 0 && !cx.expects_pause && self.is_isolated(cx, now, timeout * 3 / 2) {
             self.isolated_heartbeats += 1;
         } else {
             self.isolated_heartbeats = 0;
@@ -53,20 +55,28 @@ impl Leader {
     /// Sends a heartbeat now. The ping makes the learners answer, so that this server does not find
     /// them silent after its own pause.
     pub(crate) fn announce_timeout(&mut self, cx: &mut Context) {
+        // A 0 resets a learner's schedule. After a long timeout, its next acknowledgement would
+        // come so late that this server would find itself isolated.
+        self.learners.send_heartbeats(cx, 0);
         let timeout_ms = self.timeout_ms(cx);
         self.learners.send_heartbeats(cx, timeout_ms);
         self.learners.begin_round(cx);
     }
 
-    /// The timeout that heartbeats announce. It is 0 while a pause is expected, and while a learner
-    /// of an earlier release follows: that one would go on serving its clients for `sync_limit`,
-    /// while a new leader expires their sessions.
+    /// The timeout that heartbeats announce. It is 0 while a learner of an earlier release follows:
+    /// that one would go on serving its clients for `sync_limit`, while a new leader expires their
+    /// sessions.
     fn timeout_ms(&self, cx: &Context) -> u32 {
         let mut learners = self.learners.by_link.values();
         let has_older = learners.any(|learner| learner.knows_epoch() && !learner.reads_heartbeats);
-        let timeout = cx.settings.failover_timeout_in_effect();
-        let timeout = timeout.filter(|_| !has_older && !cx.expects_pause);
-        let timeout = timeout.unwrap_or_default();
+        let timeout = if cx.expects_pause {
+            // With 0, a voter that is catching up would wait `init_limit` for a leader that hangs,
+            // while the election needs its vote.
+            Some(cx.ticks(cx.settings.sync_limit))
+        } else {
+            cx.settings.failover_timeout_in_effect()
+        };
+        let timeout = timeout.filter(|_| !has_older).unwrap_or_default();
         u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX)
     }
 

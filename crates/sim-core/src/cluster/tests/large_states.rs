@@ -125,6 +125,61 @@ fn catch_up(seed: u64, [save, digest, restore]: [u64; 3]) {
     );
 }
 
+/// Runs until some moment of a snapshot that the leader takes for a voter, without which the others
+/// are no quorum. No pause reaches `peer_timeout`, which is returned too.
+fn reach_snapshot_for_a_voter(seed: u64) -> (Cluster<Tickets>, Duration) {
+    let mut rng = Rng::new(seed, 0, 2);
+    let (voters, peer_ms) = (rng.pick(&[3, 5]), rng.pick(&[1_000, 2_000, 16_000]));
+    let failover_timeout = rng.pick(&[None, Some(ms(500)), Some(ms(1_000))]);
+    let mut cluster = builder(seed, voters)
+        .settings(move |it| {
+            (it.peer_timeout, it.catch_up_timeout) = (ms(peer_ms), ms(peer_ms * 10));
+            (it.failover_timeout, it.window_bytes) = (failover_timeout, 32);
+            it.segment_bytes = 4_096;
+        })
+        .save_time(ms(1)) // Otherwise nodes also take snapshots at random.
+        .build();
+    cluster.run_for(ms(1_000));
+    let leader = cluster.leader().unwrap();
+    for offset in 1..=voters / 2 {
+        cluster.inflict(Fault::Crash((leader + offset) % voters));
+    }
+    for _ in 0..20 {
+        buy(&mut cluster, leader);
+    }
+    let [save, restore] = [(); 2].map(|()| rng.range(50, peer_ms * 3 / 4) * 1_000);
+    cluster.hosts[leader].pause = pauses::Pause::new([save, 0, restore]);
+    cluster.inflict(Fault::Restart((leader + 1) % voters));
+    cluster.run_until(cluster.recovery_max, |it| {
+        it.leader()
+            .is_some_and(|node| it.clock_of(node) > it.environment.instant(node))
+    });
+    cluster.run(rng.below(save + restore - POLL_INTERVAL));
+    (cluster, ms(peer_ms))
+}
+
+proptest! {
+    #![proptest_config(Config::with_cases(Config::default().cases.div_ceil(16)))]
+
+    #[test]
+    fn a_voter_that_waits_for_a_snapshot_helps_to_replace_a_leader_that_hangs(seed: u64) {
+        let (mut cluster, peer_timeout) = reach_snapshot_for_a_voter(seed);
+        let (leader, voters) = (cluster.leader().unwrap(), cluster.hosts.len());
+        cluster.inflict(Fault::Pause(leader));
+        let id = cluster.submit_once((leader + voters - 1) % voters, Buy);
+        cluster.run_for(peer_timeout + ms(1_500));
+        prop_assert_eq!(cluster.outcome(id), &Outcome::Applied(21));
+    }
+
+    #[test]
+    fn an_idle_leader_keeps_its_role_during_a_snapshot_and_after_it(seed: u64) {
+        let (mut cluster, peer_timeout) = reach_snapshot_for_a_voter(seed);
+        forget_events(&mut cluster);
+        cluster.run_for(peer_timeout * 3);
+        prop_assert_eq!(events(&cluster, "leading"), [""; 0]);
+    }
+}
+
 /// Up to three failover timeouts.
 fn times() -> impl proptest::strategy::Strategy<Value = [u64; 3]> {
     proptest::array::uniform3(0..3_000_u64)

@@ -199,6 +199,35 @@ fn an_older_learner_gets_no_heartbeat_and_restores_the_sync_limit() {
     assert!(machine.messages().contains(&HEARTBEAT));
 }
 
+/// The timeouts in the heartbeats since the last call.
+fn announced(machine: &mut Machine) -> Vec<Duration> {
+    let mut timeouts = Vec::new();
+    for message in machine.messages() {
+        if let Message::Heartbeat { timeout_ms } = message {
+            timeouts.push(Duration::from_millis(timeout_ms.into()));
+        }
+    }
+    timeouts
+}
+
+#[test]
+fn the_sync_limit_replaces_the_failover_timeout_while_a_pause_is_expected() {
+    let mut machine = leader(3);
+    machine.step(Input::PauseExpected { is_expected: true });
+    assert_eq!(announced(&mut machine), [Duration::ZERO, TICK * 100]);
+
+    let mut without_failover = machine.clone();
+    without_failover.zab.cx.settings.failover_timeout = None;
+    join(&mut without_failover, 3, true);
+    assert_eq!(announced(&mut without_failover), [TICK * 100]);
+
+    advance(&mut machine, TIMEOUT * 10);
+    assert!(serves(&machine));
+    assert_eq!(announced(&mut machine), [TICK * 100; 40]);
+    machine.step(Input::PauseExpected { is_expected: false });
+    assert_eq!(announced(&mut machine), [Duration::ZERO, TIMEOUT]);
+}
+
 /// Advances time while server 2 acknowledges heartbeats.
 fn advance_with_acks(machine: &mut Machine, timeouts: u32) {
     for _ in 0..timeouts {
