@@ -39,7 +39,7 @@ jobs:
       - uses: actions/checkout@v5
       - run: rustup toolchain install
       - uses: Swatinem/rust-cache@v2
-      - run: cargo doc --workspace --no-deps --keep-going
+      - run: cargo doc --locked --workspace --no-deps --keep-going
         env:
           RUSTDOCFLAGS: --deny warnings
 
@@ -52,7 +52,31 @@ jobs:
       - run: rustup toolchain install
       - run: rustup target add thumbv7em-none-eabihf wasm32-unknown-unknown aarch64-apple-darwin x86_64-pc-windows-gnu
       - uses: Swatinem/rust-cache@v2
-      - run: cargo xtask ci --long
+      - run: cargo --locked xtask ci --long
+
+  interop:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The rolling upgrade builds the earlier releases.
+          fetch-depth: 0
+      - run: rustup toolchain install
+      - uses: Swatinem/rust-cache@v2
+      - run: cargo --locked xtask interop --only kazoo,curator,upgrade
+
+  instructions:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install
+      - uses: Swatinem/rust-cache@v2
+      - run: sudo apt-get update -qq && sudo apt-get install -qq valgrind
+      - run: cargo --locked xtask bench --only instructions
 
   semver:
     if: github.event_name == 'schedule'
@@ -65,7 +89,7 @@ jobs:
       - run: rustup toolchain install
       - uses: Swatinem/rust-cache@v2
       - run: cargo install --locked cargo-semver-checks@0.51.0
-      - run: cargo semver-checks --baseline-rev d49519f --release-type minor
+      - run: cargo semver-checks --baseline-rev 34c287c --release-type minor
 
   deny:
     if: github.event_name == 'schedule'
@@ -76,7 +100,7 @@ jobs:
       - run: rustup toolchain install
       - uses: Swatinem/rust-cache@v2
       - run: cargo install --locked cargo-deny@0.22.3
-      - run: cargo deny check
+      - run: cargo deny --locked check
 
   fleet:
     if: github.event_name == 'schedule'
@@ -91,7 +115,7 @@ jobs:
       - run: rustup toolchain install
       - uses: Swatinem/rust-cache@v2
       # Each shard of each night has ten million seeds to itself.
-      - run: cargo xtask simulate fleet --minutes 60 --out report --from $(((GITHUB_RUN_NUMBER * 4 + ${{ matrix.shard }}) * 10000000))
+      - run: cargo --locked xtask simulate fleet --minutes 60 --out report --from $(((GITHUB_RUN_NUMBER * 4 + ${{ matrix.shard }}) * 10000000))
       - if: failure()
         uses: actions/upload-artifact@v6
         with:

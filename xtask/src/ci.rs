@@ -53,7 +53,13 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
     }
     if is_long {
         println!("ci: the example store");
-        if xtask::run(cargo_for_example("test").env("SEEDS", "0..100")).is_err() {
+        if xtask::run(
+            cargo_for_example("test")
+                .arg("--locked")
+                .env("SEEDS", "0..100"),
+        )
+        .is_err()
+        {
             failed.push("cargo test, in the example store".to_owned());
         }
     }

@@ -116,7 +116,8 @@ fn check(depth: Depth) -> Result<bool> {
         ("clippy", tools::check_clippy),
         ("pure crates build for 32 bits without std", no_std::check),
     ];
-    let slow: [(&str, Check); 4] = [
+    let slow: [(&str, Check); 5] = [
+        ("clippy on the nested workspaces", tools::check_nested),
         ("macOS, Windows and WebAssembly", platforms::check),
         ("a shell builds without TLS", tools::check_without_tls),
         ("packages", tools::check_packages),

@@ -1,8 +1,8 @@
 //! Checks that run cargo subcommands.
 
-use super::Findings;
+use super::{Findings, files};
 use anyhow::Result;
-use xtask::{cargo, cargo_for_example, run};
+use xtask::{cargo, cargo_for_example, root, run, target};
 
 /// The packages with `publish = false`.
 const UNPUBLISHED: [&str; 20] = [
@@ -28,6 +28,8 @@ const UNPUBLISHED: [&str; 20] = [
     "zoo-cfg",
 ];
 
+const CLIPPY: [&str; 5] = ["--quiet", "--all-targets", "--", "--deny", "warnings"];
+
 pub(super) fn check_formatting(findings: &mut Findings) -> Result<()> {
     let check = ["--check", "--", "--files-with-diff"];
     if run(cargo().args(["fmt", "--all"]).args(check)).is_err()
@@ -39,11 +41,30 @@ pub(super) fn check_formatting(findings: &mut Findings) -> Result<()> {
 }
 
 pub(super) fn check_clippy(findings: &mut Findings) -> Result<()> {
-    let check = ["--quiet", "--all-targets", "--", "--deny", "warnings"];
-    if run(cargo().args(["clippy", "--workspace"]).args(check)).is_err()
-        || run(cargo_for_example("clippy").args(check)).is_err()
+    if run(cargo().args(["clippy", "--workspace"]).args(CLIPPY)).is_err()
+        || run(cargo_for_example("clippy").arg("--locked").args(CLIPPY)).is_err()
     {
         findings.error("cargo clippy is not clean");
+    }
+    Ok(())
+}
+
+/// No other check compiles the benchmarks, examples and fuzzers that are workspaces of their own.
+pub(super) fn check_nested(findings: &mut Findings) -> Result<()> {
+    let names = files::tracked()?;
+    for directory in names.iter().filter_map(|it| it.strip_suffix("/Cargo.toml")) {
+        let path = root().join(directory);
+        let manifest = std::fs::read_to_string(path.join("Cargo.toml"))?;
+        if !manifest.lines().any(|line| line == "[workspace]") {
+            continue;
+        }
+        let is_locked = names.contains(&format!("{directory}/Cargo.lock"));
+        let mut clippy = cargo();
+        clippy.current_dir(path).env("CARGO_TARGET_DIR", target());
+        clippy.arg("clippy").args(is_locked.then_some("--locked"));
+        if run(clippy.args(CLIPPY)).is_err() {
+            findings.error(format!("cargo clippy is not clean in {directory}"));
+        }
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ pub(in crate::bench) fn reads(bench: &Bench, product: Product, threads: u64) -> 
     let mut build = cargo();
     build.current_dir(root().join("xtask/client-bench"));
     run(build
-        .args(["build", "--release", "--target-dir"])
+        .args(["build", "--locked", "--release", "--target-dir"])
         .arg(target()))?;
     let name = match product == Product::ZookeeperClient {
         true => "zookeeper-client",

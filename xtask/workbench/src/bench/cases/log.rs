@@ -16,7 +16,7 @@ pub(in crate::bench) fn append<'b>(
     let mut build = cargo();
     build.current_dir(root().join("xtask/log-bench"));
     run(build
-        .args(["build", "--release", "--target-dir"])
+        .args(["build", "--locked", "--release", "--target-dir"])
         .arg(target()))?;
     let numbers = [threads, batch, bench.ms].map(|it| it.to_string());
     Ok(Box::new(move || {

@@ -48,7 +48,7 @@ pub(super) fn binary() -> Result<PathBuf> {
     let mut build = cargo();
     build.current_dir(root().join(PACKAGE));
     run(build
-        .args(["build", "--release", "--target-dir"])
+        .args(["build", "--locked", "--release", "--target-dir"])
         .arg(target()))?;
     Ok(target().join("release/protocol-bench"))
 }

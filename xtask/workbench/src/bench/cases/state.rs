@@ -10,7 +10,7 @@ pub(in crate::bench) fn pauses<'b>(kind: &'static str, megabytes: u32) -> Result
     let mut build = cargo();
     build.current_dir(root().join("xtask/state-bench"));
     run(build
-        .args(["build", "--release", "--target-dir"])
+        .args(["build", "--locked", "--release", "--target-dir"])
         .arg(target()))?;
     Ok(Box::new(move || {
         let mut command = program(target().join("release/state-bench"));

@@ -17,8 +17,9 @@ use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
-const RELEASES: [&str; 8] = [
+const RELEASES: [&str; 9] = [
     "04d516c", "7a031db", "9446534", "a51200a", "7f4588a", "e091ef6", "c1974b0", "d49519f",
+    "34c287c",
 ];
 
 const SERVERS: usize = 3;
