@@ -47,17 +47,15 @@ impl Client {
         let mut end = since + self.full_limit();
         if !self.addresses.have_timed_out() {
             // One silent address must leave time to reach another before the session expires.
-            end = end.min(self.dialled_at + self.share_of_timeout(3));
+            end = end.min(self.dialled_at.max(since) + self.share_of_timeout(3));
         }
         self.hurry(end, self.dialled_at + self.share_of_timeout(12))
     }
 
     /// Classifies the end of an attempt whose dial or handshake began at `since`.
     pub(super) fn failure(&self, since: Instant, loss: Loss) -> Failure {
-        // With three servers, the full limit adds only the time of the dial to the third.
-        let slightly_later = self.attempt_ends_at(since) + self.session.timeout / 24;
         match loss {
-            Loss::HandshakeTimeout if slightly_later < since + self.full_limit() => {
+            Loss::HandshakeTimeout if self.attempt_ends_at(since) < since + self.full_limit() => {
                 Failure::CutShort
             }
             Loss::HandshakeTimeout => Failure::TimedOut,

@@ -142,10 +142,23 @@ fn attempts_get_a_third_until_every_address_has_timed_out() {
 }
 
 #[test]
-fn the_third_covers_the_dial_and_the_handshake_and_returns_after_each_connection() {
+fn the_dial_and_the_handshake_each_get_a_third() {
+    let almost = TIMEOUT / 3 - Duration::from_millis(1);
+    for (servers, addresses) in [(1, 1), (1, 3), (2, 1), (3, 1)] {
+        let mut network = Network::new(servers, addresses, TIMEOUT, 0);
+        for _ in 0..2 {
+            assert!(network.search(|_, _| Peer::Takes(almost, almost)));
+            assert_eq!(network.lengths(), [2 * almost]);
+            network.harness.step(Input::Closed);
+        }
+    }
+}
+
+#[test]
+fn the_limit_of_a_third_returns_after_each_connection() {
     let mut network = Network::new(1, 1, TIMEOUT, 0);
     for _ in 0..2 {
-        assert!(network.search(|_, _| Peer::Takes(2 * SECOND, 2 * SECOND)));
+        assert!(network.search(|_, _| Peer::Takes(Duration::ZERO, 4 * SECOND)));
         assert_eq!(network.lengths(), [3 * SECOND, 4 * SECOND]);
         network.harness.step(Input::Closed);
     }
