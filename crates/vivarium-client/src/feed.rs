@@ -1,10 +1,10 @@
 //! The queue of events between the driver and one stream. The driver never waits for it.
 
-use crate::Watch;
-use crate::runtime::Pace;
+use crate::runtime::{ForcedYield, Pace};
+use crate::{Watch, lock};
 use client_core::{EventKind, WatchedEvent};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -20,6 +20,8 @@ struct Progress {
     unread: AtomicUsize,
     /// Whether the reader has asked for an event since the last one was added.
     has_asked: AtomicBool,
+    /// What would keep the reader from asking again. `None` if the next event wakes it.
+    held_by: Mutex<Option<ForcedYield>>,
 }
 
 pub(crate) struct Feed {
@@ -61,7 +63,11 @@ impl Feed {
 
     /// Adds the event, or a gap if there is no room. Returns whether the stream goes on.
     pub(crate) fn push(&mut self, now: Instant, event: &WatchedEvent) -> bool {
-        if self.progress.has_asked.swap(false, Relaxed) {
+        // In this order, a reader that resumes just now is seen in one way or the other.
+        let is_held = lock(&self.progress.held_by)
+            .as_ref()
+            .is_some_and(ForcedYield::has_happened);
+        if self.progress.has_asked.swap(false, Relaxed) || is_held {
             self.reader_seen = Some(now);
         }
         let limit = match self.reader_seen {
@@ -88,7 +94,13 @@ impl Reader {
     pub(crate) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<WatchedEvent>> {
         crate::runtime::checkpoint();
         self.progress.has_asked.store(true, Relaxed);
-        let polled = self.pace.poll(cx, |cx| self.events.poll_recv(cx));
+        let mut held_by = ForcedYield::next_on_this_thread();
+        let polled = self.pace.poll(cx, |cx| {
+            let polled = self.events.poll_recv(cx);
+            held_by.take_if(|_| polled.is_pending());
+            polled
+        });
+        *lock(&self.progress.held_by) = held_by;
         if let Poll::Ready(Some(_)) = polled {
             self.progress.unread.fetch_sub(1, Relaxed);
         }
@@ -100,16 +112,40 @@ impl Reader {
 mod tests {
     use super::*;
     use client_core::KeeperState;
+    use std::future::poll_fn;
     use std::task::Waker;
 
-    #[test]
-    fn only_a_reader_that_is_present_may_lag_beyond_the_limit_and_each_overflow_is_a_gap() {
-        let event = WatchedEvent {
+    fn event() -> WatchedEvent {
+        WatchedEvent {
             kind: EventKind::NodeDeleted,
             state: KeeperState::SyncConnected,
             path: "/a".to_owned(),
             zxid: Some(Zxid(7)),
-        };
+        }
+    }
+
+    /// Reads an event, and then loops over another stream until the task must yield.
+    async fn hold_back_and_overflow() {
+        let ((mut feed, mut reader), (_, mut ended)) = (feed(), feed());
+        assert!(feed.push(Instant::ZERO, &event()));
+        poll_fn(|cx| reader.poll_next(cx)).await;
+        let mut round = async || tokio::select! { _ = poll_fn(|cx| ended.poll_next(cx)) => {} };
+        while futures::future::poll_immediate(round()).await.is_some() {}
+        assert!(feed.push(Instant::ZERO, &event()));
+        while feed.push(Instant::from_millis(60_000), &event()) {}
+        assert_eq!(feed.unread(), BURST_MAX + 1);
+    }
+
+    #[test]
+    fn a_reader_that_is_held_back_is_present() {
+        futures::executor::block_on(hold_back_and_overflow());
+        let tokio = tokio::runtime::Builder::new_current_thread().build();
+        tokio.unwrap().block_on(hold_back_and_overflow());
+    }
+
+    #[test]
+    fn only_a_reader_that_is_present_may_lag_beyond_the_limit_and_each_overflow_is_a_gap() {
+        let event = event();
         let cx = &mut Context::from_waker(Waker::noop());
         for (waits, millis, kept) in [(false, 0, 1024), (true, 499, 65_536), (true, 500, 1024)] {
             let (mut feed, mut reader) = feed();

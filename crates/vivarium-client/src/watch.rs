@@ -16,6 +16,10 @@ use tokio::sync::mpsc;
 /// that it missed; if an event [is a gap](WatchedEvent::is_gap), some may be lost, so read the node
 /// again. A stream that [overflows](Watch::EVENTS_MAX) yields a gap and ends: set a new watch, and
 /// read the node again. Dropping the stream removes the watch.
+///
+/// A loop over waiting events yields after about 10 ms. `now_or_never()` then returns `None`, so
+/// drain a watch with a short [`timeout`](crate::runtime::timeout). Another executor's `block_on`
+/// within a tokio task then hangs, so move such code to `spawn_blocking`.
 #[derive(Debug)]
 pub struct Watch {
     events: Reader,
@@ -26,7 +30,7 @@ pub struct Watch {
 
 impl Watch {
     /// The number of events that a stream buffers without a reader. While it is being read, with
-    /// pauses below half a second, it buffers 64 times as many.
+    /// pauses below half a second, it buffers 64 times as many. Being made to yield is no pause.
     pub const EVENTS_MAX: usize = 1024;
 
     pub(crate) fn new(

@@ -1,13 +1,18 @@
 //! Loops over streams and waits that are always ready. Each must yield, and go on in every turn.
 
-use futures::future;
+use futures::future::{self, BoxFuture};
 use futures::{FutureExt, StreamExt, executor};
+use std::io;
+use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
 use std::task::Poll;
+use std::time::{Duration, Instant};
 use tokio::runtime::Builder;
 use tokio::task::coop::consume_budget;
 use vivarium_client::recipes::{CachedTree, Lock, LockGuard};
+use vivarium_client::runtime::{self, Runtime, Socket};
 use vivarium_client::{
     Acl, AddWatchMode, BlockingClient, Client, ConnectSettings, Events, MultiOp, SessionLease,
     Watch,
@@ -16,6 +21,44 @@ use vivarium_server::Ensemble;
 
 /// Tokio's budget for one turn of a task.
 const BUDGET: usize = 128;
+const TURN: Duration = Duration::from_millis(10);
+/// The work on one result at which two cost a unit of the budget.
+const BRIEF: Duration = Duration::from_micros(40);
+
+/// A clock that only the test advances.
+struct Clock(Mutex<Instant>);
+
+impl Clock {
+    fn new() -> Arc<Clock> {
+        Arc::new(Clock(Mutex::new(runtime::now())))
+    }
+
+    fn advance(&self, work: Duration) {
+        *self.0.lock().unwrap() += work;
+    }
+}
+
+impl Runtime for Clock {
+    fn spawn(&self, _: BoxFuture<'static, ()>) {
+        unreachable!("the session has its own runtime")
+    }
+
+    fn sleep_until(&self, _: Instant) -> BoxFuture<'static, ()> {
+        unreachable!("the session has its own runtime")
+    }
+
+    fn resolve(&self, _: String) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> {
+        unreachable!("the session has its own runtime")
+    }
+
+    fn connect(&self, _: SocketAddr) -> BoxFuture<'static, io::Result<Box<dyn Socket>>> {
+        unreachable!("the session has its own runtime")
+    }
+
+    fn now(&self) -> Instant {
+        *self.0.lock().unwrap()
+    }
+}
 
 enum Source {
     Watch(Watch),
@@ -79,7 +122,9 @@ enum Executor {
 }
 
 impl Executor {
-    fn run(self, task: impl Future<Output = ()> + Send + 'static) {
+    fn run<F: Future<Output = ()> + Send + 'static>(self, task: impl FnOnce(Arc<Clock>) -> F) {
+        let clock = Clock::new();
+        let task = runtime::scope(clock.clone(), task(clock));
         let runtime = match self {
             Executor::WithoutTokio => return executor::block_on(task),
             Executor::CurrentThread => Builder::new_current_thread().build(),
@@ -146,20 +191,27 @@ impl Row {
         }
     }
 
-    async fn check(self, a: &mut Source, b: &mut Source) {
+    /// The loop spends `work` on each result.
+    async fn check(self, a: &mut Source, b: &mut Source, clock: &Clock, work: Duration) {
         // Without `select!` on tokio, a turn may begin with an allowance, and each source that has
         // waited may renew it.
-        let results_max = match self.shape {
+        let units_max = match self.shape {
             Shape::Biased | Shape::Unbiased if self.executor != Executor::WithoutTokio => BUDGET,
             Shape::Alone => 2 * BUDGET,
             Shape::Biased | Shape::Unbiased | Shape::Combinator => 3 * BUDGET,
+        };
+        let results_max = if work == BRIEF {
+            2 * units_max + 1
+        } else {
+            units_max
         };
         let results = AtomicUsize::new(0);
         let mut spin = pin!(async {
             loop {
                 self.once(a, b).await;
+                clock.advance(work);
                 let count = results.fetch_add(1, Relaxed) + 1;
-                assert!(count <= results_max, "{self:?} does not yield");
+                assert!(count <= results_max, "{self:?}, {work:?}: no yield");
             }
         });
         let (mut turns, mut was_idle) = (0, false);
@@ -211,9 +263,9 @@ fn a_loop_over_a_burst_yields_and_goes_on() {
         };
         // The events precede the reply, so each stream then holds all of them.
         zk.wait(zk.multi(vec![write; 1_000])).unwrap();
-        executor.run(async move {
+        executor.run(|clock| async move {
             for (row, mut a, mut b) in rows {
-                row.check(&mut a, &mut b).await;
+                row.check(&mut a, &mut b, &clock, TURN).await;
             }
         });
     }
@@ -228,12 +280,14 @@ fn a_loop_over_what_has_ended_yields_and_goes_on() {
         let (mut left, mut right) = (all(), all());
         // This also ends the session's runtime, so that a request fails at once.
         drop(zk);
-        executor.run(async move {
+        executor.run(|clock| async move {
             let index = |name| Source::NAMES.iter().position(|it| *it == name).unwrap();
             let rows = Row::all(executor, &Source::NAMES).into_iter();
             for row in rows.filter(|row| row.a <= row.b) {
                 let (a, b) = (&mut left[index(row.a)], &mut right[index(row.b)]);
-                row.check(a, b).await;
+                for work in [Duration::ZERO, BRIEF] {
+                    row.check(a, b, &clock, work).await;
+                }
             }
         });
     }
@@ -245,6 +299,122 @@ fn a_holder_is_told_at_once_although_its_thread_is_due_to_yield() {
     let (zk, guard) = open(&ensemble);
     let mut events = zk.wait(zk.events());
     drop(zk);
-    assert!((0..=BUDGET).any(|_| events.next().now_or_never().is_none()));
-    assert_eq!(guard.lost().now_or_never(), Some(()));
+    Executor::WithoutTokio.run(|_| async move {
+        assert!((0..2 * BUDGET).any(|_| events.next().now_or_never().is_none()));
+        assert_eq!(guard.lost().now_or_never(), Some(()));
+    });
+}
+
+/// Sources whose session has ended, in the order of [`Source::NAMES`].
+fn ended(ensemble: &Ensemble) -> [Source; 7] {
+    let (zk, guard) = open(ensemble);
+    Source::NAMES.map(|name| zk.wait(Source::new(name, &zk, &guard)))
+}
+
+/// The number of times that `round` completes before it is pending.
+async fn rounds_in_a_turn(round: &mut impl AsyncFnMut()) -> usize {
+    for rounds in 0..100 * BUDGET {
+        let mut round = pin!(round());
+        if futures::poll!(&mut round).is_pending() {
+            futures::pending!();
+            round.await;
+            return rounds;
+        }
+    }
+    panic!("the loop does not yield");
+}
+
+/// On a saturated runtime, the next turn can be most of a second away.
+#[test]
+fn a_fast_loop_gets_about_10_ms_in_each_turn() {
+    let ensemble = Ensemble::start_blocking(1).unwrap();
+    for executor in EXECUTORS {
+        let sources = ended(&ensemble);
+        executor.run(|clock| async move {
+            for mut source in sources {
+                let clock = clock.clone();
+                let mut round = async move || {
+                    tokio::select! { () = source.wait() => clock.advance(TURN / 1_000) }
+                };
+                rounds_in_a_turn(&mut round).await;
+                let rounds = rounds_in_a_turn(&mut round).await;
+                assert!((900..1_100).contains(&rounds), "{executor:?}: {rounds}");
+            }
+        });
+    }
+}
+
+#[test]
+fn a_thread_that_polls_10_ms_apart_never_misses_twice_running() {
+    let ensemble = Ensemble::start_blocking(1).unwrap();
+    for executor in EXECUTORS {
+        let mut sources = ended(&ensemble);
+        executor.run(|clock| async move {
+            for at_once in [1, 2, 7] {
+                for sources in sources.chunks_mut(at_once) {
+                    let mut misses = [0; 7];
+                    for _ in 0..3 * BUDGET {
+                        clock.advance(TURN);
+                        for (source, misses) in sources.iter_mut().zip(&mut misses) {
+                            *misses = source.wait().now_or_never().map_or(*misses + 1, |()| 0);
+                            assert!(*misses < 2, "{executor:?}, {at_once} at once");
+                        }
+                    }
+                }
+            }
+        });
+    }
+}
+
+#[test]
+fn a_slow_reader_yields_although_it_polls_a_cache_before_each_piece_of_work() {
+    let ensemble = Ensemble::start_blocking(1).unwrap();
+    for executor in EXECUTORS {
+        let ([mut watch, ..], (zk, _guard)) = (ended(&ensemble), open(&ensemble));
+        let mut cache = zk.wait(CachedTree::node(&zk, "/b")).unwrap();
+        executor.run(|clock| async move {
+            let mut round = async move || {
+                watch.wait().await;
+                assert!(cache.changed().now_or_never().is_none());
+                clock.advance(TURN);
+            };
+            assert!(
+                rounds_in_a_turn(&mut round).await <= 2 * BUDGET,
+                "{executor:?}"
+            );
+        });
+    }
+}
+
+/// `block_on` within a task would wait for a wake-up from the worker that it blocks.
+#[test]
+fn synchronous_code_within_a_task_reads_a_short_burst_without_waiting() {
+    let [mut watch, ..] = ended(&Ensemble::start_blocking(1).unwrap());
+    Executor::Worker.run(|clock| async move {
+        for _ in 0..1_000 {
+            assert!(executor::block_on(future::poll_immediate(watch.wait())).is_some());
+            clock.advance(TURN / 2_000);
+        }
+    });
+}
+
+/// If the task woke itself, tokio would look at its timers and sockets only every 61 turns.
+#[test]
+fn an_endless_loop_lets_timers_run_and_its_runtime_end() {
+    for mut source in ended(&Ensemble::start_blocking(1).unwrap()) {
+        let runtime = Builder::new_current_thread().enable_time().build().unwrap();
+        let turns = Arc::new(AtomicUsize::new(0));
+        let counted = Arc::clone(&turns);
+        let mut spin = Box::pin(async move {
+            loop {
+                source.wait().await;
+            }
+        });
+        runtime.spawn(future::poll_fn(move |cx| -> Poll<()> {
+            counted.fetch_add(1, Relaxed);
+            spin.as_mut().poll(cx)
+        }));
+        runtime.block_on(runtime::timeout(TURN, future::pending::<()>()));
+        assert!(turns.load(Relaxed) <= 4, "{turns:?}");
+    }
 }

@@ -109,6 +109,9 @@ impl Lock {
     /// As [`Lock::acquire`], but returns `None` after `timeout`. A timeout of zero takes a free lock,
     /// and returns `None` if the lock is taken or there is no connection.
     ///
+    /// `None` does not prove that the lock has a holder. Just after a server or this program has
+    /// stalled, taking a free lock may need a third of the session timeout.
+    ///
     /// # Errors
     /// As [`Lock::acquire`].
     pub async fn acquire_within(&self, timeout: Duration) -> Result<Option<LockGuard>, Error> {

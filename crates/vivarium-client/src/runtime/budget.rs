@@ -2,28 +2,44 @@
 //!
 //! Tokio gives a task 128 operations in each turn. After those, `select!` and all its channels,
 //! timers and sockets are pending. That alone will not do: busy work that is polled first uses up
-//! every turn, and other executors have no budget. So each result costs a unit of the budget, but:
+//! every turn, and other executors have no budget. And a busy worker may take most of a second to
+//! give the next turn, so 128 results are too few for a fast reader. Therefore:
 //!
+//! - A result costs a unit of the budget, which also covers the results of the next 78 µs. So a turn
+//!   lasts for 128 results or about 10 ms, whichever is longer.
 //! - A wait that has been pending is never held back.
-//! - Any other is held back only if the budget is gone, and its thread has had 128 results since
-//!   one that was waited for.
+//! - Any other is held back only if the budget is gone, and its thread has spent 128 units since
+//!   a result that was waited for.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
 use std::mem;
 use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 use tokio::task::coop::{has_budget_remaining, poll_proceed};
 use tokio::task::unconstrained;
 
-const STREAK_MAX: u8 = 128;
+const UNITS_MAX: u8 = 128;
 
 thread_local! {
-    /// The results since one that was waited for. All waits share it, because a task yields only if
-    /// all its branches are pending. It also counts the waits that are held back, and wraps around,
-    /// so that a caller who drops each of them is still served.
-    static STREAK: Cell<u8> = const { Cell::new(0) };
+    /// All waits share it, because a task yields only if all its branches are pending.
+    static STREAK: Cell<Streak> = Cell::default();
+    static NEXT_YIELD: RefCell<ForcedYield> = RefCell::default();
+}
+
+/// A thread's results since one that was waited for.
+#[derive(Clone, Copy, Default)]
+struct Streak {
+    /// Above [`UNITS_MAX`] it counts the waits that are held back, and wraps around, so that a
+    /// caller who drops each of them is served even if the clock stands still.
+    units: u8,
+    paid_until: Option<Instant>,
+    last_result: Option<Instant>,
+    /// When the first wait since the last result was held back.
+    held_since: Option<Instant>,
 }
 
 /// Waits for `future` by the rules of this module.
@@ -39,6 +55,10 @@ pub(crate) struct Pace {
 
 impl Pace {
     pub(crate) async fn wait<F: Future>(mut self, future: F) -> F::Output {
+        // A caller that polls now and then makes a new future each time. Its wait began with the
+        // one that was held back.
+        let held_since = STREAK.get().held_since;
+        self.has_waited |= held_since.is_some_and(|it| it + Slice::LENGTH <= super::now());
         let mut future = pin!(future);
         poll_fn(|cx| self.poll(cx, |cx| future.as_mut().poll(cx))).await
     }
@@ -48,10 +68,13 @@ impl Pace {
         cx: &mut Context<'_>,
         poll: impl FnMut(&mut Context<'_>) -> Poll<T>,
     ) -> Poll<T> {
-        let (before, has_waited) = (STREAK.get(), mem::replace(&mut self.has_waited, true));
-        let is_due = before >= STREAK_MAX;
+        let (mut streak, has_waited) = (STREAK.get(), mem::replace(&mut self.has_waited, true));
+        let is_due = streak.units >= UNITS_MAX;
         if is_due && !has_waited && !has_budget() {
-            STREAK.set(before.wrapping_add(1));
+            streak.units = streak.units.wrapping_add(1);
+            streak.held_since.get_or_insert_with(super::now);
+            STREAK.set(streak);
+            ForcedYield::record();
             // Tokio's own wake-up comes after it has looked at its sockets and timers.
             if poll_proceed(cx).is_ready() {
                 cx.waker().wake_by_ref();
@@ -59,18 +82,53 @@ impl Pace {
             return Poll::Pending;
         }
         // What this wait consists of is neither held back nor counted.
-        STREAK.set(0);
+        STREAK.set(Streak::default());
         let polled = pin!(unconstrained(poll_fn(poll))).poll(cx);
-        STREAK.set(before);
+        STREAK.set(streak);
         let result = ready!(polled);
         self.has_waited = false;
-        STREAK.set(if has_waited || is_due { 1 } else { before + 1 });
-        if has_budget_remaining()
-            && let Poll::Ready(unit) = poll_proceed(cx)
-        {
-            unit.made_progress();
+        // A paused or simulated clock stands still, and one unit would cover an endless loop.
+        let now = super::now();
+        let is_paid = streak.last_result < Some(now) && Some(now) < streak.paid_until;
+        if is_due || !is_paid {
+            streak.units = if has_waited || is_due {
+                1
+            } else {
+                streak.units + 1
+            };
+            streak.paid_until = Some(now + Slice::LENGTH / u32::from(UNITS_MAX));
+            if has_budget_remaining()
+                && let Poll::Ready(unit) = poll_proceed(cx)
+            {
+                unit.made_progress();
+            }
+        }
+        (streak.last_result, streak.held_since) = (Some(now), None);
+        STREAK.set(streak);
+        if !has_budget_remaining() {
+            // `select!` will yield without polling any of its branches.
+            ForcedYield::record();
         }
         Poll::Ready(result)
+    }
+}
+
+/// Tells another thread whether these rules have made a task yield. That holds back every stream of
+/// the task, and not only the one that was polled last.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ForcedYield(Arc<AtomicBool>);
+
+impl ForcedYield {
+    pub(crate) fn next_on_this_thread() -> Option<ForcedYield> {
+        NEXT_YIELD.try_with(|next| next.borrow().clone()).ok()
+    }
+
+    pub(crate) fn has_happened(&self) -> bool {
+        self.0.load(Relaxed)
+    }
+
+    fn record() {
+        let _ = NEXT_YIELD.try_with(|next| next.take().0.store(true, Relaxed));
     }
 }
 
