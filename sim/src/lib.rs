@@ -1,5 +1,48 @@
 #![forbid(unsafe_code)]
+// Rustdoc cannot follow the README's links to files, so these definitions override them.
+//! [testing]: #in-the-repository
+//! [model-checking]: #in-the-repository
+//! [simulators]: #in-the-repository
+//! [script]: #in-the-repository
+//! [model]: #in-the-repository
+//! [oracles]: #in-the-repository
+//! [oracles-page]: #in-the-repository
+//! [trace]: #in-the-repository
+//! [engine]: #in-the-repository
+//! [neighbours]: #in-the-repository
+//! [large-values]: #in-the-repository
+//! [small_limits]: #in-the-repository
+//! [aiming-at-a-change]: #in-the-repository
+//! [mutants]: #in-the-repository
+//! [the-fault-budget]: #in-the-repository
+//! [faults]: #in-the-repository
+//! [add-a-setting]: #in-the-repository
+//! [the-shipped-mechanisms]: #in-the-repository
+//! [unreached]: #in-the-repository
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! ## In the repository
+//!
+//! - `docs/testing.md`
+//! - `sim/model-checking.md` (model checking)
+//! - `crates/README.md#simulators` (one table)
+//! - `sim/script/README.md` (`sim-script`)
+//! - `sim/model/README.md` (`sim-model`)
+//! - `sim/oracles/README.md` (`sim-oracles`)
+//! - `sim/oracles.md` (rules)
+//! - `sim/trace/README.md` (`sim-trace`)
+//! - `sim/engine/README.md` (`sim-engine`)
+//! - `sim/neighbours/README.md` (`sim-neighbours`)
+//! - `docs/architecture.md#large-values` (shared by reference)
+//! - `sim/script/src/settings/draw/small_limits.rs` (one table)
+//! - `docs/testing.md#aiming-at-a-change` (probe)
+//! - `docs/testing.md#mutants`
+//! - `sim/faults.md#the-fault-budget` (fault budget)
+//! - `sim/faults.md`
+//! - `docs/changing-the-server.md#add-a-setting`
+//! - `docs/scenarios.md#the-shipped-mechanisms` (`shipped mechanisms`)
+//! - `sim/unreached.txt`
 
 mod catalogue;
 mod mutant;

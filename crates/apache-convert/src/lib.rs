@@ -1,5 +1,12 @@
 #![forbid(unsafe_code)]
+// Rustdoc cannot follow the README's links to files, so these definitions override them.
+//! [moving-from-apache]: #in-the-repository
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! ## In the repository
+//!
+//! - `docs/moving-from-apache.md`
 
 mod arguments;
 mod backup;

@@ -1,6 +1,15 @@
 #![no_std]
 #![forbid(unsafe_code)]
+// Rustdoc cannot follow the README's links to files, so these definitions override them.
+//! [writing-a-shell]: #in-the-repository
+//! [what-our-shells-add]: #in-the-repository
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! ## In the repository
+//!
+//! - `docs/writing-a-shell.md` (Writing a shell)
+//! - `docs/writing-a-shell.md#what-our-shells-add` (protections it must add)
 
 extern crate alloc;
 #[cfg(test)]

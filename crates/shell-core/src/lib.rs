@@ -1,5 +1,20 @@
 #![forbid(unsafe_code)]
+// Rustdoc cannot follow the README's links to files, so these definitions override them.
+//! [shell-smol]: #in-the-repository
+//! [on-shell-core]: #in-the-repository
+//! [what-our-shells-add]: #in-the-repository
+//! [tls-and-recordings]: #in-the-repository
+//! [shell-tokio-tls-and-recordings]: #in-the-repository
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! ## In the repository
+//!
+//! - `crates/shell-smol/src/lib.rs`
+//! - `docs/writing-a-shell.md#on-shell-core` (writing a shell)
+//! - `docs/writing-a-shell.md#what-our-shells-add` (what our shells add)
+//! - `crates/shell-std/README.md#tls-and-recordings`
+//! - `crates/shell-tokio/README.md#tls-and-recordings`
 
 mod address_history;
 #[doc(hidden)]

@@ -1,5 +1,16 @@
 #![forbid(unsafe_code)]
+// Rustdoc cannot follow the README's links to files, so these definitions override them.
+//! [shell-core]: #in-the-repository
+//! [tls]: #in-the-repository
+//! [replaying-a-recording]: #in-the-repository
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! ## In the repository
+//!
+//! - `crates/shell-core/README.md`
+//! - `docs/security.md#tls` (`vivarium certs`)
+//! - `docs/testing.md#replaying-a-recording` (replay the run)
 
 mod batch;
 mod compat;

@@ -1,5 +1,18 @@
 #![forbid(unsafe_code)]
+// Rustdoc cannot follow the README's links to files, so these definitions override them.
+//! [zab-node]: #in-the-repository
+//! [reusing-the-crates]: #in-the-repository
+//! [seeds-and-build-time]: #in-the-repository
+//! [sim]: #in-the-repository
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! ## In the repository
+//!
+//! - `crates/zab-node/README.md`
+//! - `docs/reusing-the-crates.md` (Reusing the crates)
+//! - `crates/vivarium-sim/README.md#seeds-and-build-time` (an optimised test profile)
+//! - `sim/README.md`
 
 mod clock;
 mod cluster;

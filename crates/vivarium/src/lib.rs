@@ -1,5 +1,12 @@
 #![forbid(unsafe_code)]
+// Rustdoc cannot follow the README's links to files, so these definitions override them.
+//! [documentation]: #in-the-repository
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! ## In the repository
+//!
+//! - `README.md#documentation` (manual)
 
 pub mod audit;
 pub mod certs;

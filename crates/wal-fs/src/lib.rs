@@ -1,5 +1,12 @@
 #![forbid(unsafe_code)]
+// Rustdoc cannot follow the README's links to files, so these definitions override them.
+//! [disk]: #in-the-repository
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! ## In the repository
+//!
+//! - `crates/wal/src/disk.rs` (the rules on `wal::DiskTask`)
 
 mod allocation;
 mod claim;

@@ -1,6 +1,13 @@
 #![no_std]
 #![forbid(unsafe_code)]
+// Rustdoc cannot follow the README's links to files, so these definitions override them.
+//! [in_memory]: #in-the-repository
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! ## In the repository
+//!
+//! - `crates/znode-tree/examples/in_memory.rs`
 
 extern crate alloc;
 #[cfg(test)]

@@ -1,6 +1,23 @@
 #![no_std]
 #![forbid(unsafe_code)]
+// Rustdoc cannot follow the README's links to files, so these definitions override them.
+//! [zab-node]: #in-the-repository
+//! [crash_and_snapshot]: #in-the-repository
+//! [store]: #in-the-repository
+//! [model-checking]: #in-the-repository
+//! [zab]: #in-the-repository
+//! [zab-pages]: #in-the-repository
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! ## In the repository
+//!
+//! - `crates/zab-node/README.md`
+//! - `crates/zab-core/examples/crash_and_snapshot.rs`
+//! - `crates/zab-core/examples/store/README.md`
+//! - `docs/testing.md#model-checking` (model checking)
+//! - `docs/zab.md`
+//! - `docs/zab` (`docs/zab/`)
 
 extern crate alloc;
 #[cfg(test)]

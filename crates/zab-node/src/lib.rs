@@ -1,6 +1,23 @@
 #![no_std]
 #![forbid(unsafe_code)]
+// Rustdoc cannot follow the README's links to files, so these definitions override them.
+//! [reusing-the-crates]: #in-the-repository
+//! [writing-a-shell]: #in-the-repository
+//! [sim-core]: #in-the-repository
+//! [zab-tokio]: #in-the-repository
+//! [kv]: #in-the-repository
+//! [turmoil]: #in-the-repository
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! ## In the repository
+//!
+//! - `docs/reusing-the-crates.md` (reusing the crates)
+//! - `docs/writing-a-shell.md` (Writing a shell)
+//! - `crates/sim-core/README.md`
+//! - `crates/zab-tokio/README.md`
+//! - `crates/zab-node/examples/kv/main.rs`
+//! - `crates/zab-node/examples/turmoil/src/main.rs`
 
 extern crate alloc;
 

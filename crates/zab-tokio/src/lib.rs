@@ -1,5 +1,14 @@
 #![forbid(unsafe_code)]
+// Rustdoc cannot follow the README's links to files, so these definitions override them.
+//! [run-it]: #in-the-repository
+//! [large-states]: #in-the-repository
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! ## In the repository
+//!
+//! - `docs/reusing-the-crates.md#run-it` (The guide)
+//! - `docs/reusing-the-crates.md#large-states` (large states)
 
 mod builder;
 mod changes;

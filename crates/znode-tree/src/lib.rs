@@ -1,6 +1,17 @@
 #![no_std]
 #![forbid(unsafe_code)]
+// Rustdoc cannot follow the README's links to files, so these definitions override them.
+//! [in_memory]: #in-the-repository
+//! [wal-fs]: #in-the-repository
+//! [store]: #in-the-repository
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! ## In the repository
+//!
+//! - `crates/znode-tree/examples/in_memory.rs`
+//! - `crates/wal-fs/README.md` (`wal_fs::Log`)
+//! - `crates/zab-core/examples/store/README.md` (The example store)
 
 extern crate alloc;
 #[cfg(test)]

@@ -1,4 +1,15 @@
+// Rustdoc cannot follow the README's links to files, so these definitions override them.
+//! [identity]: #in-the-repository
+//! [neighbours]: #in-the-repository
+//! [sim]: #in-the-repository
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! ## In the repository
+//!
+//! - `sim/oracles.md#identity` (identity rules)
+//! - `sim/faults.md#neighbours` (mistake)
+//! - `sim/README.md` (the simulator)
 #![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "only the simulator uses this crate")]
 

@@ -1,4 +1,5 @@
-//! Checks that links in Markdown files point to existing files and headings.
+//! Checks that links in Markdown files point to existing files and headings, and that a
+//! crate's README has no link that is dead in rustdoc.
 
 use super::Findings;
 use super::files::tracked;
@@ -11,7 +12,18 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
     for name in tracked()?.iter().filter(|name| name.ends_with(".md")) {
         let page = root().join(name);
         let text = fs::read_to_string(&page).with_context(|| name.clone())?;
-        for target in targets(&text) {
+        if page.ends_with("README.md")
+            && let Ok(library) = fs::read_to_string(page.with_file_name("src/lib.rs"))
+            && library.contains("../README.md")
+        {
+            for target in dead_in_rustdoc(&text, &library) {
+                findings.error(format!(
+                    "{name}: rustdoc cannot follow the link to {target}; make it a reference \
+                     link, and override and list it in lib.rs, as crates/wal does"
+                ));
+            }
+        }
+        for target in targets(&text).chain(definitions(&text).map(|(_, target)| target)) {
             let (path, heading) = target.split_once('#').unwrap_or((target, ""));
             let file = match path {
                 "" => page.clone(),
@@ -45,10 +57,29 @@ fn prose(text: &str) -> impl Iterator<Item = &str> {
 fn targets(text: &str) -> impl Iterator<Item = &str> {
     let links = prose(text).flat_map(|line| line.split("](").skip(1));
     let targets = links.filter_map(|rest| rest.split(')').next());
-    targets.filter(|target| {
-        let path = target.split('#').next().unwrap_or_default();
-        !target.contains("://") && (path.is_empty() || path.contains(['.', '/']))
-    })
+    targets.filter(|target| is_relative(target))
+}
+
+/// The labels and targets of relative reference links.
+fn definitions(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    let all = prose(text).filter_map(|line| line.strip_prefix('[')?.split_once("]: "));
+    all.filter(|(label, target)| !label.contains(']') && is_relative(target))
+}
+
+fn is_relative(target: &str) -> bool {
+    let path = target.split('#').next().unwrap_or_default();
+    !target.contains("://") && (path.is_empty() || path.contains(['.', '/']))
+}
+
+/// Rustdoc's output lacks the repository's files. The first definition of a label wins, so `lib.rs`
+/// can point a README's reference link at a list of paths instead.
+fn dead_in_rustdoc<'a>(readme: &'a str, library: &str) -> Vec<&'a str> {
+    let unlisted = definitions(readme).filter(|(label, target)| {
+        !library.contains(&format!("//! [{label}]: #in-the-repository"))
+            || !library.contains(target.trim_start_matches("../"))
+    });
+    let links = targets(readme).chain(unlisted.map(|(_, target)| target));
+    links.filter(|target| !target.starts_with('#')).collect()
 }
 
 /// What a link can name in a page. An `<a id>` keeps links working after their heading has moved.
@@ -79,6 +110,13 @@ mod tests {
         let text = "# A page: `x`\n[a](b.md#c) [web](https://a.b/c) [own](#a-page-x)\n```\n# no\n[n](n.md)\n```\n";
         assert_eq!(targets(text).collect::<Vec<_>>(), ["b.md#c", "#a-page-x"]);
         assert_eq!(anchors(text).collect::<Vec<_>>(), ["a-page-x"]);
+    }
+
+    #[test]
+    fn a_link_to_a_file_is_dead_in_rustdoc_unless_overridden_and_listed() {
+        let readme = "[a](a.md) [own](#own)\n\n[b]: ../b.md\n[c]: c.md\n[d]: d.md\n";
+        let library = "//! [b]: #in-the-repository\n//! [c]: #in-the-repository\n//! b.md d.md";
+        assert_eq!(dead_in_rustdoc(readme, library), ["a.md", "c.md", "d.md"]);
     }
 
     #[test]
