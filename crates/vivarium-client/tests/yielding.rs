@@ -215,6 +215,8 @@ impl Row {
             }
         });
         let (mut turns, mut was_idle) = (0, false);
+        // The last unit of the previous row covers nothing here.
+        clock.advance(TURN);
         // Each poll is one whole turn of the task.
         tokio::task::yield_now().await;
         future::poll_fn(|cx| {
