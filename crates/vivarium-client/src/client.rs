@@ -20,7 +20,7 @@ use crate::driver::{Command, Ends, Published, Session};
 use crate::error::OpenError;
 use crate::fault::{Reason, ServerFault};
 use crate::feed::feed;
-use crate::runtime::{Handle, alert, checkpoint};
+use crate::runtime::{Handle, checkpoint, paced};
 use crate::status::{self, Status};
 use crate::turns::Place;
 use crate::{ConnectSettings, Events};
@@ -136,7 +136,7 @@ impl Client {
     /// # Errors
     /// See [`OpenError`].
     pub async fn connected(&self) -> Result<(), OpenError> {
-        alert(self.connect_or_fail()).await
+        paced(self.connect_or_fail()).await
     }
 
     async fn connect_or_fail(&self) -> Result<(), OpenError> {
@@ -218,7 +218,7 @@ impl Client {
             let reason = Reason::NoAnswer;
             faults.push(ServerFault { server, reason });
         }
-        alert(status::explain(
+        paced(status::explain(
             self.runtime(),
             faults,
             self.shared.settings.tls.as_ref(),
@@ -300,7 +300,7 @@ impl Client {
         is_wanted: fn(ConnectionState) -> bool,
     ) -> ConnectionState {
         let mut latest = self.driver().latest.clone();
-        let found = alert(latest.wait_for(|it| is_wanted(it.session.state))).await;
+        let found = paced(latest.wait_for(|it| is_wanted(it.session.state))).await;
         found.map_or(ConnectionState::Over(End::Closed), |it| it.session.state)
     }
 

@@ -1,7 +1,7 @@
 //! The session lease: the time before which a session cannot expire.
 
 use crate::driver::Notice;
-use crate::runtime::{Pace, alert};
+use crate::runtime::{Pace, paced};
 use crate::{Client, Error};
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -28,7 +28,7 @@ impl Client {
         self.driver().notify(Notice::LeaseTaken(confirm));
         let (client, was_told) = (self.clone(), AtomicBool::new(false));
         let lease = SessionLease { client, was_told };
-        alert(confirmed).await.map(|()| lease).map_err(|_| Error {
+        paced(confirmed).await.map(|()| lease).map_err(|_| Error {
             operation: "lease",
             path: String::new(),
             cause: self.end_cause(),

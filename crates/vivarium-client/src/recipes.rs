@@ -112,5 +112,5 @@ async fn within<T>(
             _ = client.state_when(|state| state == ConnectionState::Connecting) => None,
         }
     };
-    runtime::alert(answered).await
+    runtime::paced(answered).await
 }

@@ -15,7 +15,7 @@ mod task;
 pub use self::interval::{Interval, interval};
 pub use self::task::{JoinError, JoinHandle, spawn_with_handle};
 
-pub(crate) use self::budget::{ForcedYield, Pace, Slice, alert};
+pub(crate) use self::budget::{ForcedYield, Pace, Slice, paced};
 use self::handle::Scoped;
 pub(crate) use self::handle::{Handle, checkpoint};
 use futures::future::BoxFuture;

@@ -3,7 +3,7 @@
 use super::Client;
 use crate::driver::{Answer, Command, SetsWatch};
 use crate::observe::{observe, operation_and_path};
-use crate::runtime::alert;
+use crate::runtime::paced;
 use crate::{Error, Watch, below};
 use client_core::{ClientError, ClientRequest, Response};
 use recipes::retries::{RetryLimit, Shape};
@@ -66,11 +66,11 @@ impl Client {
 
     async fn exchange(&self, request: ClientRequest, listen: SetsWatch) -> Answer {
         if !(self.repeats_reads && request.is_read()) {
-            return alert(self.send(request, listen)).await;
+            return paced(self.send(request, listen)).await;
         }
         let (mut limit, shape) = (RetryLimit::default(), Shape::of(&request));
         loop {
-            let answer = alert(self.send(request.clone(), listen)).await;
+            let answer = paced(self.send(request.clone(), listen)).await;
             if !matches!(answer.result, Err(ClientError::ConnectionLoss)) {
                 return answer;
             }

@@ -22,7 +22,7 @@ impl Client {
         let (done, is_done) = oneshot::channel();
         // If the driver has stopped, the list still applies to the next session.
         self.driver().send(Command::Barrier(done));
-        let _ = crate::runtime::alert(is_done).await;
+        let _ = crate::runtime::paced(is_done).await;
         Ok(())
     }
 

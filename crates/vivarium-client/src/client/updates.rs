@@ -2,7 +2,7 @@
 
 use super::{Client, Node, node};
 use crate::error::Error;
-use crate::runtime::alert;
+use crate::runtime::paced;
 use client_core::ClientRequest;
 use futures::future::join;
 use recipes::retries::conflict_delay;
@@ -44,7 +44,7 @@ impl Client {
             conflicts += 1;
             read_ahead = None;
             if let Some(read) = read {
-                read_ahead = alert(read).await.result.ok().map(node);
+                read_ahead = paced(read).await.result.ok().map(node);
             } else if conflicts > 1 {
                 let delay =
                     conflict_delay(conflicts, runtime.now() - sent, runtime.random_seed()[0]);

@@ -3,7 +3,7 @@
 
 use super::task::RecipeHandle;
 use super::{ends_session, failed};
-use crate::runtime::alert;
+use crate::runtime::paced;
 use crate::{Client, Error};
 use client_core::ClientError;
 use recipes::retries::{SessionLimit, THROTTLE_DELAY, is_throttled};
@@ -78,7 +78,7 @@ impl KeptNode {
             delay: RETRY_DELAY_MIN,
         };
         client.runtime().spawn(keeper.run());
-        if alert(status.wait_for(|it| it.was_there)).await.is_err() {
+        if paced(status.wait_for(|it| it.was_there)).await.is_err() {
             return Err(status.borrow().failure.unwrap_or(ClientError::Closed));
         }
         let path = path.to_owned();
@@ -113,7 +113,7 @@ impl KeptNode {
     /// Deletes the node, and waits until that is done or the session has ended.
     pub async fn delete(mut self) {
         drop(self.data);
-        alert(async { while self.status.changed().await.is_ok() {} }).await;
+        paced(async { while self.status.changed().await.is_ok() {} }).await;
     }
 }
 

@@ -1,7 +1,7 @@
 //! Runs a recipe as a task of its session, and stops it when its handle is dropped.
 
 use super::running::Running;
-use crate::runtime::alert;
+use crate::runtime::paced;
 use crate::{Client, lock};
 use client_core::ConnectionState;
 use futures::FutureExt;
@@ -133,7 +133,7 @@ impl<M: Recipe + Send + 'static> RecipeHandle<M> {
                 }
             }
         };
-        alert(found).await
+        paced(found).await
     }
 }
 

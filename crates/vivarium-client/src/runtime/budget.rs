@@ -43,7 +43,7 @@ struct Streak {
 }
 
 /// Waits for `future` by the rules of this module.
-pub(crate) async fn alert<F: Future>(future: F) -> F::Output {
+pub(crate) async fn paced<F: Future>(future: F) -> F::Output {
     Pace::default().wait(future).await
 }
 

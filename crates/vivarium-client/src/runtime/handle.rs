@@ -1,7 +1,7 @@
 //! A shared handle to a [`Runtime`], and the thread-local that holds the current runtime.
 
 use super::on_tokio::Tokio;
-use super::{Runtime, alert};
+use super::{Runtime, paced};
 use futures::future::{self, Either};
 use std::cell::RefCell;
 use std::fmt;
@@ -75,7 +75,7 @@ impl Handle {
     /// Follows a command that has no answer, so that a loop cannot queue them without limit.
     pub(crate) async fn cooperate(&self) {
         if self.is_tokio {
-            alert(async {}).await;
+            paced(async {}).await;
         } else {
             super::yield_now().await;
         }
@@ -112,7 +112,7 @@ impl Handle {
 
     pub(crate) async fn sleep(&self, duration: Duration) {
         match self.now().checked_add(duration) {
-            Some(deadline) => alert(self.sleep_until(deadline)).await,
+            Some(deadline) => paced(self.sleep_until(deadline)).await,
             None => future::pending().await,
         }
     }

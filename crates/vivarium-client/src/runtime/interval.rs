@@ -1,6 +1,6 @@
 //! A periodic timer.
 
-use super::{Handle, alert};
+use super::{Handle, paced};
 use std::time::{Duration, Instant};
 
 /// Ticks now, and then once per `period`. As with tokio's default, missed ticks follow at once.
@@ -28,7 +28,7 @@ impl Interval {
         let Some(due) = self.next else {
             return std::future::pending().await;
         };
-        alert(Handle::current().sleep_until(due)).await;
+        paced(Handle::current().sleep_until(due)).await;
         self.next = due.checked_add(self.period);
         due
     }
