@@ -75,6 +75,12 @@ impl<M: StateMachine> Node<M> {
         bytes_max <= DIGEST_BYTES_MAX && !self.has_slow_digest
     }
 
+    /// Lasts until a restart, so a state that diverges goes unnoticed. Otherwise each slow digest
+    /// could cause an election.
+    pub(super) fn stop_comparing_states(&mut self) {
+        self.has_slow_digest = true;
+    }
+
     #[inline]
     pub(super) fn is_digest_due(&self) -> bool {
         self.term.digests.wanted == Some(self.store.applied())

@@ -1,4 +1,4 @@
-//! Notices and reports that this node has paused.
+//! Notices and reports that this node has paused, and stops comparing states if that was the cause.
 //!
 //! A node has no clock of its own. It learns how long a step took from the time of the next one,
 //! and asks for that step at once after work that can grow with the state.
@@ -78,19 +78,20 @@ impl<M: StateMachine> Node<M> {
     #[inline]
     pub(super) fn advance_clock(&mut self, now: Instant) {
         if now != self.now {
-            if now.since(self.now) >= self.pauses.shortest {
-                self.check_for_pause(now);
+            if now.since(self.now) >= self.pauses.shortest
+                && self.check_for_pause(now) == Some(Activity::Comparison)
+            {
+                self.stop_comparing_states();
             }
             (self.now, self.pauses.activity) = (now, None);
         }
         self.pauses.activity.get_or_insert(Activity::Other);
     }
 
-    fn check_for_pause(&mut self, now: Instant) {
+    /// Reports a pause that ends at `now`, if there was one, and returns its cause.
+    fn check_for_pause(&mut self, now: Instant) -> Option<Activity> {
         // The shell may have slept until the deadline.
-        let Some(deadline) = self.next_deadline() else {
-            return;
-        };
+        let deadline = self.next_deadline()?;
         let is_timed = self.pauses.next_deadline(self.now).is_some();
         let duration = now.since(if is_timed {
             self.now
@@ -100,13 +101,10 @@ impl<M: StateMachine> Node<M> {
         // A node that has no leader and no work keeps nobody waiting.
         let is_idle = self.role == Role::Looking && self.pauses.activity == Some(Activity::Other);
         if duration < self.pauses.shortest || is_idle || self.is_stopped || self.is_sole_voter() {
-            return;
+            return None;
         }
         self.links.on_own_pause(duration);
-        let Some(activity) = self.pauses.activity else {
-            return;
-        };
-        self.has_slow_digest |= activity == Activity::Comparison;
+        let activity = self.pauses.activity?;
         if let Some(omitted) = self.pauses.count(now, duration) {
             self.notify(Notice::Paused {
                 duration,
@@ -115,6 +113,7 @@ impl<M: StateMachine> Node<M> {
                 omitted,
             });
         }
+        Some(activity)
     }
 
     /// No pause costs a sole voter its role.
