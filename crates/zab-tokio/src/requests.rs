@@ -4,8 +4,7 @@
 //! room for, or has refused without effect. Stale reads never enter the node, and take no room.
 
 use crate::Error;
-use crate::waiting::{Action, Answer, COMMANDS, QUEUES, Reader, STALE_READS, Waiting};
-use std::array;
+use crate::waiting::{Action, Answer, PerQueue, Queue, Reader, Waiting};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +16,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// Dropping this ends every call.
 pub(crate) struct Requests<M: StateMachine> {
     pub(crate) waiting: Arc<Waiting<M>>,
-    ready_at: [Instant; QUEUES],
+    ready_at: PerQueue<Instant>,
     under_way: BTreeMap<RequestId, Action<M>>,
     under_way_max: usize,
 }
@@ -26,33 +25,35 @@ impl<M: StateMachine<Command: Clone>> Requests<M> {
     pub(crate) fn new(waiting: Arc<Waiting<M>>, under_way_max: usize) -> Self {
         Requests {
             waiting,
-            ready_at: [Instant::ZERO; QUEUES],
+            ready_at: Queue::ALL.map(|_| Instant::ZERO),
             under_way: BTreeMap::new(),
             under_way_max,
         }
     }
 
     /// From when a queue's calls can start.
-    fn deadline(&self, queue: usize, node: &Node<M>) -> Option<Instant> {
+    fn deadline(&self, queue: Queue, node: &Node<M>) -> Option<Instant> {
         let has_room = self.under_way.len() < self.under_way_max;
         let can_start = match queue {
-            STALE_READS => node.stale_state().is_some(),
-            COMMANDS => has_room,
-            _ => has_room && node.leader().is_some(),
+            Queue::StaleReads => node.stale_state().is_some(),
+            Queue::Commands => has_room,
+            Queue::Reads | Queue::Reconfigurations => has_room && node.leader().is_some(),
         };
-        can_start.then_some(self.ready_at[queue])
+        can_start.then_some(self.ready_at[queue as usize])
     }
 
     /// When [`Requests::start_next`] or [`Requests::read_next_stale`] will have something.
     pub(crate) fn next_deadline(&self, node: &Node<M>) -> Option<Instant> {
         let are_empty = self.waiting.are_empty();
-        let queues = (0..QUEUES).filter(|queue| !are_empty[*queue]);
+        let queues = Queue::ALL
+            .into_iter()
+            .filter(|queue| !are_empty[*queue as usize]);
         queues.filter_map(|it| self.deadline(it, node)).min()
     }
 
     /// Answers the oldest stale read, and returns whether there was one to answer.
     pub(crate) fn read_next_stale(&self, node: &Node<M>) -> bool {
-        let only_stale = array::from_fn(|queue| queue == STALE_READS);
+        let only_stale = Queue::ALL.map(|queue| queue == Queue::StaleReads);
         if let Some((state, zxid)) = node.stale_state()
             && let Some((_, Action::ReadStale(read, answer))) = self.waiting.take(only_stale)
         {
@@ -68,7 +69,7 @@ impl<M: StateMachine<Command: Clone>> Requests<M> {
         node: &Node<M>,
     ) -> Option<Input<'static, M::Command>> {
         let is_ready = |queue| self.deadline(queue, node).is_some_and(|at| at <= now);
-        let are_ready = array::from_fn(|queue| queue != STALE_READS && is_ready(queue));
+        let are_ready = Queue::ALL.map(|queue| queue != Queue::StaleReads && is_ready(queue));
         let mut actions = std::iter::from_fn(|| self.waiting.take(are_ready));
         let (id, action) = actions.find(|(_, action)| !action.is_cancelled())?;
         let input = match &action {
@@ -93,7 +94,7 @@ impl<M: StateMachine<Command: Clone>> Requests<M> {
     /// Answers a request. Only a command has a `reply`.
     pub(crate) fn succeed(&mut self, id: RequestId, reply: Option<M::Reply>, node: &Node<M>) {
         let action = self.take(id);
-        self.ready_at[action.queue()] = Instant::ZERO;
+        self.ready_at[action.queue() as usize] = Instant::ZERO;
         match action {
             Action::Submit(_, answer) => {
                 let _ = answer.send(Ok(reply.expect("a command has a reply")));
@@ -114,7 +115,7 @@ impl<M: StateMachine<Command: Clone>> Requests<M> {
             Error::Request(RequestError::Busy | RequestError::NoLeader)
         );
         if is_temporary && !action.is_cancelled() {
-            self.ready_at[action.queue()] = now + RETRY_PAUSE;
+            self.ready_at[action.queue() as usize] = now + RETRY_PAUSE;
             return self.waiting.put_back(id, action);
         }
         match action {

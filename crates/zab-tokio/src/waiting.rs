@@ -25,17 +25,33 @@ pub(crate) enum Action<M: StateMachine> {
 }
 
 /// Each kind of call has its own queue, because they wait for different things.
-pub(crate) const QUEUES: usize = 4;
-pub(crate) const COMMANDS: usize = 0;
-pub(crate) const STALE_READS: usize = 3;
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Queue {
+    Commands,
+    Reads,
+    Reconfigurations,
+    StaleReads,
+}
+
+impl Queue {
+    pub(crate) const ALL: PerQueue<Queue> = [
+        Queue::Commands,
+        Queue::Reads,
+        Queue::Reconfigurations,
+        Queue::StaleReads,
+    ];
+}
+
+/// Indexed by `queue as usize`.
+pub(crate) type PerQueue<T> = [T; 4];
 
 impl<M: StateMachine> Action<M> {
-    pub(crate) fn queue(&self) -> usize {
+    pub(crate) fn queue(&self) -> Queue {
         match self {
-            Action::Submit(..) => COMMANDS,
-            Action::Read(..) => 1,
-            Action::Reconfigure(..) => 2,
-            Action::ReadStale(..) => STALE_READS,
+            Action::Submit(..) => Queue::Commands,
+            Action::Read(..) => Queue::Reads,
+            Action::Reconfigure(..) => Queue::Reconfigurations,
+            Action::ReadStale(..) => Queue::StaleReads,
         }
     }
 
@@ -58,7 +74,7 @@ pub(crate) struct Waiting<M: StateMachine> {
 struct Queues<M: StateMachine> {
     last_id: u64,
     /// Ids grow, so a refused call returns to its old place.
-    actions: [BTreeMap<RequestId, Action<M>>; QUEUES],
+    actions: PerQueue<BTreeMap<RequestId, Action<M>>>,
     /// The calls that were dropped after the node's thread had taken them.
     dropped: Vec<RequestId>,
     /// The last call that may still start.
@@ -72,7 +88,7 @@ struct Queues<M: StateMachine> {
 /// A call's place in its queue. Dropping it cancels the call.
 pub(crate) struct Place<'w, M: StateMachine> {
     waiting: Option<&'w Waiting<M>>,
-    queue: usize,
+    queue: Queue,
     id: RequestId,
 }
 
@@ -111,8 +127,8 @@ impl<M: StateMachine> Waiting<M> {
         queues.last_id += 1;
         let id = RequestId(queues.last_id);
         if !queues.is_closed {
-            queues.actions[queue].insert(id, action);
-            if queues.actions[queue].len() == 1 {
+            queues.actions[queue as usize].insert(id, action);
+            if queues.actions[queue as usize].len() == 1 {
                 self.wake(queues);
             }
         }
@@ -124,15 +140,15 @@ impl<M: StateMachine> Waiting<M> {
     }
 
     pub(crate) fn put_back(&self, id: RequestId, action: Action<M>) {
-        self.lock().actions[action.queue()].insert(id, action);
+        self.lock().actions[action.queue() as usize].insert(id, action);
     }
 
-    pub(crate) fn are_empty(&self) -> [bool; QUEUES] {
+    pub(crate) fn are_empty(&self) -> PerQueue<bool> {
         self.lock().actions.each_ref().map(BTreeMap::is_empty)
     }
 
     /// Takes the oldest call of the queues that are ready.
-    pub(crate) fn take(&self, are_ready: [bool; QUEUES]) -> Option<(RequestId, Action<M>)> {
+    pub(crate) fn take(&self, are_ready: PerQueue<bool>) -> Option<(RequestId, Action<M>)> {
         let mut queues = self.lock();
         let last_admitted = queues.last_admitted;
         let ready = (queues.actions.iter_mut().zip(are_ready)).filter(|(_, is_ready)| *is_ready);
@@ -171,7 +187,7 @@ impl<M: StateMachine> Drop for Place<'_, M> {
     fn drop(&mut self) {
         let Some(waiting) = self.waiting else { return };
         let mut queues = waiting.lock();
-        match queues.actions[self.queue].remove(&self.id) {
+        match queues.actions[self.queue as usize].remove(&self.id) {
             None if !queues.is_closed => {
                 queues.dropped.push(self.id);
                 waiting.wake(queues);
