@@ -41,7 +41,8 @@ pub fn write_members(
         replace(&with_suffix(file, ".bak"), &before, &permissions)?;
     }
     let own = members.get(me);
-    let unlisted = (former.as_mut()).and_then(|former| take_unlisted_tls_port(former, own));
+    let unlisted =
+        (former.as_mut()).and_then(|former| take_unlisted_tls_port(former, own, &properties));
     let must_move = |property: &&Property| must_move(property, [own, former.as_ref()]);
     let moved: Vec<usize> = properties
         .iter()
@@ -97,12 +98,20 @@ fn former_line(properties: &[Property], me: ServerId) -> Option<Member> {
 /// Takes the TLS port out of the former line if it stays in use, but the new line `own` does not
 /// mark it as TLS. `secureClientPort` must then name it, or the next start would accept plaintext
 /// there.
-fn take_unlisted_tls_port(former: &mut Member, own: Option<&Member>) -> Option<ClientAddress> {
+fn take_unlisted_tls_port(
+    former: &mut Member,
+    own: Option<&Member>,
+    properties: &[Property],
+) -> Option<ClientAddress> {
     let client = own.and_then(|own| own.client.as_ref());
     let is_listed = own.is_some_and(|own| own.secure_client.is_some());
-    let stays = |tls: &mut ClientAddress| !is_listed && client.is_none_or(|it| it.port == tls.port);
-    let tls = former.secure_client.take_if(stays)?;
-    Some(client.cloned().unwrap_or(tls))
+    let key = properties.iter().rfind(|it| it.key == "secureClientPort");
+    let named = key.and_then(|it| it.value.trim().parse().ok());
+    let tls = former.secure_client.take_if(|tls| {
+        !is_listed && client.is_none_or(|it| it.port == tls.port || Some(it.port) == named)
+    })?;
+    let bound = client.filter(|it| !is_wildcard_host(&it.host));
+    Some(bound.cloned().unwrap_or(tls))
 }
 
 /// Whether a property must leave the main file: it describes the membership, or may contradict the

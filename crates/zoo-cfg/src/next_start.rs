@@ -85,7 +85,20 @@ impl NextStart {
         });
         warnings
             .chain(self.peer_warning(&before.peer_hosts))
+            .chain(self.plaintext_warning(before))
             .collect()
+    }
+
+    fn plaintext_warning(&self, before: &NextStart) -> Option<String> {
+        let (_, port) = self.plain.as_ref()?;
+        let loses_tls = before.secure.is_some() && self.secure.is_none();
+        (before.plain.is_none() || loses_tls).then(|| {
+            format!(
+                "the line server.{} now makes {port} a plaintext client port; if it is meant for \
+                 TLS, set secureClientPort={port} before the next restart",
+                self.me
+            )
+        })
     }
 
     /// A reconfiguration never puts a wildcard in place of a host in the server's own line.
@@ -147,7 +160,8 @@ mod tests {
             (PLAIN, "", ";127.0.0.1:1;2", secure, "all addresses"),
         ] {
             let expected = format!("{port} {host} instead of only 127.0.0.1");
-            let warnings = warnings(keys, before, after);
+            let mut warnings = warnings(keys, before, after);
+            warnings.retain(|it| !it.contains("plaintext"));
             let is_right = matches!(&warnings[..], [only] if only.contains(&expected));
             assert!(is_right, "{keys} {before} {after}: {warnings:?}");
         }
@@ -167,6 +181,8 @@ mod tests {
             ("", &[";1;2", ";2", ";2"], None),
             ("", &[";;2", "", ";2"], None),
             ("", &[";;[::1]:2", ";[::1]:2"], Some("::1")),
+            ("", &[";1;[::1]:2", ";2"], Some("::1")),
+            ("secureClientPort=2", &[";;3", ";2"], None),
             (SECURE, &[";;2", ";2"], Some("127.0.0.1")),
             ("secureClientPort=2", &[";;2", ";;2", ";2"], None),
         ] {
@@ -182,6 +198,14 @@ mod tests {
                 let only_tls = (None, Some((host.map(str::to_owned), 2)));
                 assert_eq!((next.plain, next.secure), only_tls, "{endings:?}");
             }
+        }
+    }
+
+    #[test]
+    fn a_first_plaintext_port_and_a_lost_tls_port_give_a_warning() {
+        for (keys, before) in [("secureClientPort=2", ";2"), ("", ";;2"), ("", ";3;2")] {
+            let warnings = warnings(keys, before, ";3");
+            assert!(warnings[0].contains("3 a plaintext"), "{warnings:?}");
         }
     }
 
