@@ -47,7 +47,8 @@ impl Replica {
         {
             let members = zab.members_to_change().clone();
             expect_version(&mut check.request, version);
-            check.deadline = self.now + self.config.tick;
+            // As long as ZAB gives a record to reach a slow disk.
+            check.deadline = self.now + self.config.tick * self.config.sync_limit * 3;
             self.readiness.begin(from, check);
             self.on_leader(Effect::ProposeMembers(members, Vec::new()));
         } else {
