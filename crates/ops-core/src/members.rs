@@ -157,7 +157,10 @@ impl Members {
             return self.continue_listing();
         }
         let (answer, code) = match input {
-            Input::Ensemble(view) => (Ok(view.server.to_string()), None),
+            Input::Ensemble(view) if matches!(self.state, State::Identifying(..)) => {
+                (Ok(view.server.to_string()), None)
+            }
+            Input::Ensemble(_) => unreachable!("an answer without a request"),
             Input::Answered(text) => (Ok(text), None),
             Input::Rejected(code) => (Err(code.to_string()), Some(code)),
             Input::Failed(reason) => (Err(reason), None),

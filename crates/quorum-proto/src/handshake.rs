@@ -280,6 +280,7 @@ impl Handshake {
         if let Some(sum) = self.quorum_sum.filter(|_| version >= 8) {
             crate::frame::serialize(&sum, out);
         }
+        // Version 10 may end before the size. A further field would have to make it mandatory.
         if let Some(size) = self.data_size.filter(|_| version >= 9) {
             crate::frame::serialize(&size, out);
         }

@@ -49,7 +49,7 @@ pub(crate) struct Leader {
     has_peers: bool,
     legacy_error_codes: bool,
     last_activity: ActivityTable,
-    pub(crate) journal: Journal,
+    journal: Journal,
     counts: LeaderCounts,
     effects: VecDeque<Effect>,
 }
@@ -132,6 +132,10 @@ impl Leader {
     #[inline]
     pub(crate) fn has_effects(&self) -> bool {
         !self.effects.is_empty()
+    }
+
+    pub(crate) fn journal(&mut self) -> &mut Journal {
+        &mut self.journal
     }
 
     pub(crate) fn poll_effect(&mut self) -> Option<Effect> {

@@ -107,7 +107,7 @@ impl Replica {
             clients::Effect::OpenSession(conn, identities, session, timeout_ms) => {
                 order.open_session(conn, &identities, session, timeout_ms);
                 order.extend_lease(conn, view.now, timeout_ms);
-                self.leader.journal.add(|| Step::Created(session));
+                self.leader.journal().add(|| Step::Created(session));
             }
             clients::Effect::ResumeSession(conn, session, timeout_ms, scope) => {
                 order.resume_session(conn, session, timeout_ms, scope);

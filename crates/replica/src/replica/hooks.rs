@@ -133,7 +133,7 @@ impl Hooks<'_> {
 
     /// Returns the steps since the last call.
     pub fn take_lease_steps(self) -> Vec<Step> {
-        let steps = self.0.leader.journal.0.as_mut();
+        let steps = self.0.leader.journal().0.as_mut();
         steps.map(core::mem::take).unwrap_or_default()
     }
 

@@ -56,10 +56,10 @@ impl Replica {
                 .timeouts(self.state.sessions())
                 .next()
                 .is_some();
-            let copy = self.leader.journal.0.is_some().then(|| sessions.clone());
+            let copy = self.leader.journal().0.is_some().then(|| sessions.clone());
             let tag = self.order.begin_report(now, sessions);
             self.leader
-                .journal
+                .journal()
                 .add(|| Step::Reported(tag.0, copy.unwrap_or_default()));
             self.uplink.pacer.on_probe(tag.0, now);
             let request = ForwardedRequest::of_server(tag, RENEW, &Renewal { has_clients, table });
@@ -95,11 +95,11 @@ impl Replica {
     /// A leader of an older release states no terms, and is assumed to have this server's tick.
     pub(super) fn on_renewed(&mut self, tag: RequestTag, terms: Option<Terms>) {
         let terms = terms.unwrap_or(Terms::new(self.config.tick));
-        self.leader.journal.add(|| Step::Confirmed(tag.0, terms));
+        self.leader.journal().add(|| Step::Confirmed(tag.0, terms));
         let Some((report, lost)) = self.order.confirm_report(tag, terms) else {
             return;
         };
-        self.leader.journal.add(|| Step::Lost(lost.clone()));
+        self.leader.journal().add(|| Step::Lost(lost.clone()));
         self.clients.report_again(lost);
         for session in report.sessions {
             if let Some(conn) = self.clients.of_session(session)
@@ -117,8 +117,8 @@ impl Replica {
 
     pub(super) fn abandon_reports(&mut self) {
         let lost = self.order.abandon_reports();
-        self.leader.journal.add(|| Step::Abandoned);
-        self.leader.journal.add(|| Step::Lost(lost.clone()));
+        self.leader.journal().add(|| Step::Abandoned);
+        self.leader.journal().add(|| Step::Lost(lost.clone()));
         self.clients.report_again(lost);
     }
 
@@ -137,7 +137,7 @@ impl Replica {
         if let Some(session) = self.clients.session_of(conn)
             && let Some(timeout_ms) = self.clients.timeout_of(session)
         {
-            self.leader.journal.add(|| Step::Created(session));
+            self.leader.journal().add(|| Step::Created(session));
             self.order.extend_lease(conn, self.now, timeout_ms);
         }
     }

@@ -219,13 +219,13 @@ impl Replica {
             FromLeader::Renewed { tag, terms } => self.on_renewed(tag, terms),
             FromLeader::Activity(table) => {
                 self.leader
-                    .journal
+                    .journal()
                     .add(|| Step::TableReceived(table.clone()));
                 self.leader.last_activity().replace(table);
             }
             FromLeader::ActivityChanges(changes) => {
                 self.leader
-                    .journal
+                    .journal()
                     .add(|| Step::ChangesReceived(changes.clone()));
                 self.leader.last_activity().update(changes);
             }

@@ -21,6 +21,7 @@ pub(super) fn leader_span(duration: Duration) -> LeaderTime {
 
 /// A leader's knowledge of session activity, or its latest changes. The default is no table.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct ActivityTable {
     /// A later version includes every confirmed report of an earlier one.
     #[doc(hidden)]

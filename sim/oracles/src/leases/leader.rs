@@ -70,16 +70,14 @@ impl Term {
                 },
             )
         };
+        let mut table = ActivityTable::default();
+        (table.as_of, table.terms) = (at, terms(grace));
+        table.sessions.extend(sessions.iter().map(full));
         Term {
             epoch,
             start: at,
             grace,
-            table: ActivityTable {
-                as_of: at,
-                terms: terms(grace),
-                sessions: sessions.iter().map(full).collect(),
-                ..ActivityTable::default()
-            },
+            table,
             closing: BTreeSet::new(),
             shared: ActivityTable::default(),
             waiting: Vec::new(),
