@@ -1,5 +1,6 @@
 //! Fuzzes session expiry and ownership against the model in `session`'s tests.
 
+// The model drives `session::Expiry`, which is why this package depends on `session`.
 #[path = "../../session/tests/support/model.rs"]
 mod model;
 

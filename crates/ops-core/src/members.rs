@@ -236,7 +236,7 @@ impl Members {
                 mutant!("members-promotes-unchecked", caught_up = Ok(()));
                 match caught_up {
                     Ok(()) => {
-                        self.ask(State::Identifying(id, change), Output::AskEnsemble(address))
+                        self.ask(State::Identifying(id, change), Output::AskEnsemble(address));
                     }
                     Err(reason) => self.await_catch_up(now, id, &reason)?,
                 }

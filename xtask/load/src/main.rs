@@ -10,6 +10,7 @@ mod drive;
 mod fill;
 mod floor;
 mod outcome;
+// This file uses `nix::time`, which is why this package depends on `nix`.
 #[path = "../../workbench/src/processes.rs"]
 mod processes;
 mod sessions;

@@ -6,6 +6,9 @@ mod answers;
 mod calls;
 mod checker;
 mod events;
+#[path = "../../../znode-tree/tests/model/limits.rs"]
+#[allow(dead_code, reason = "each test uses its part")]
+mod limits;
 #[path = "../../../znode-tree/tests/model/outcome.rs"]
 #[allow(dead_code, unreachable_pub, reason = "each test uses its part")]
 mod outcome;

@@ -139,7 +139,7 @@ impl Reader<'_> {
                 );
             }
             Query::Ephemerals { prefix } => {
-                sides.add_names(&bytes.words()?, self.ephemerals(prefix).into_iter())
+                sides.add_names(&bytes.words()?, self.ephemerals(prefix).into_iter());
             }
             Query::Descendants { path } => {
                 let all = self.timeline.below(path, self.stamp).count();
