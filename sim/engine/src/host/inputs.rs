@@ -185,9 +185,9 @@ impl Host {
                 let port = 1024 + u16::try_from(conn % 60_000).expect("below 60 000");
                 let (conn, ip) = (id, origin.ip);
                 let step = self.handle(Input::ClientConnected { conn, ip, port }, cx)?;
-                // Client certificates are simulated only in runs with probes, the clients that test
-                // authentication.
-                let has_certificates = step == Step::Alive && cx.settings.probes.is_some();
+                // Probes also test that a server without x509 ignores their certificates.
+                let has_certificates = step == Step::Alive
+                    && (cx.settings.policy.has_x509 || cx.settings.probes.is_some());
                 return match origin.subject.filter(|_| has_certificates) {
                     Some(subject) => self.handle(Input::ClientCertificate { conn, subject }, cx),
                     None => Ok(step),
