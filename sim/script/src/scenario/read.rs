@@ -21,8 +21,10 @@ pub struct ReadError {
     pub what: String,
 }
 
-/// Servers and clients of one scenario.
-const MACHINES_MAX: usize = 64;
+/// The oracles keep a set of servers in 32 bits.
+const SERVERS_MAX: usize = 32;
+/// Servers and clients together. Their addresses differ in one byte.
+const MACHINES_MAX: usize = 255;
 
 impl Scenario {
     /// Reads a scenario.
@@ -77,11 +79,13 @@ impl Scenario {
             let Settings {
                 servers, clients, ..
             } = scenario.script.knobs;
-            let are_too_many = servers.saturating_add(clients) > MACHINES_MAX;
+            let are_too_many = servers > SERVERS_MAX || clients > MACHINES_MAX - servers;
             too_many_since = are_too_many.then(|| too_many_since.unwrap_or(number));
         }
         if let Some(line) = too_many_since {
-            let what = format!("a scenario has at most {MACHINES_MAX} servers and clients");
+            let what = format!(
+                "a scenario has at most {SERVERS_MAX} servers, and {MACHINES_MAX} machines in all"
+            );
             return Err(ReadError { line, what });
         }
         if text.lines().all(|line| without_comment(line).is_empty()) {
