@@ -112,6 +112,7 @@ fn describe_script(report: &mut Report, script: &Script) {
         *setup = format!("setup: {}", report.drawn);
     }
     if let Some(trace) = &mut report.trace {
+        trace.header.profile.clear();
         trace.header.drawn.clone_from(&report.drawn);
         trace.header.story.clone_from(&report.story);
     }

@@ -98,14 +98,38 @@ fn the_events_of_stories_have_no_debug_text() {
 #[test]
 fn knobs_obey_the_limit_on_machines() {
     for knob in [
-        "servers = 63",
-        "clients = 62",
+        "servers = 33",
+        "clients = 253",
         "clients = 18446744073709551615",
     ] {
         let text = format!("ensemble 3 servers 2 clients\nknob {knob}\nexpect pass");
         assert_eq!(sim::Scenario::read(&text).expect_err(knob).line, 2);
     }
-    assert!(sim::Scenario::read("knob clients = 63\nknob servers = 1").is_ok());
+    assert!(sim::Scenario::read("knob clients = 254\nknob servers = 1").is_ok());
+}
+
+#[test]
+fn a_scenario_may_use_every_address() {
+    let scenario = "ensemble 3 servers 2 clients\nknob clients = 252\n\
+                    at 1s: c252 create /a null\nfaults end at 1s";
+    fs::write(format!("{DIRECTORY}/many.zks"), scenario).expect("the directory is writable");
+    simulate("--scenario many.zks", 0);
+}
+
+#[test]
+fn the_views_of_a_scenario_name_no_seed() {
+    fs::write(format!("{DIRECTORY}/idle.zks"), "faults end at 1s")
+        .expect("the directory is writable");
+    simulate("--scenario idle.zks --html idle.html --svg idle.svg", 0);
+    for file in ["idle.html", "idle.svg"] {
+        let view = fs::read_to_string(format!("{DIRECTORY}/{file}")).expect("it was written");
+        assert!(
+            view.contains(">scenario") && !view.contains("seed 0"),
+            "{file}"
+        );
+    }
+    let replay = simulate("replay --scenario idle.zks", 0);
+    assert!(replay.starts_with("scenario, "), "{replay}");
 }
 
 #[test]

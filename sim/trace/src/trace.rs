@@ -46,6 +46,7 @@ pub struct Trace {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Header {
     pub seed: u64,
+    /// Empty for a scenario, which no seed repeats.
     pub profile: String,
     /// The run's settings, in one line.
     pub drawn: String,
@@ -59,6 +60,15 @@ pub struct Header {
     /// The command that reproduces the run.
     pub command: String,
     pub story: Vec<String>,
+}
+
+impl Header {
+    pub fn title(&self) -> String {
+        if self.profile.is_empty() {
+            return "scenario".to_owned();
+        }
+        format!("seed {}", self.seed)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -88,7 +88,7 @@ fn debug(trace: Trace, options: &Options) -> Result<bool, String> {
             .count()
             == 0);
     }
-    println!("seed {}, {events} events: {}", header.seed, header.verdict);
+    println!("{}, {events} events: {}", header.title(), header.verdict);
     if let (Some(rule), Some(violation)) = (&header.rule, violation) {
         println!(
             "rule: {rule}\nseen: {}\nviolated at event #{violation}",

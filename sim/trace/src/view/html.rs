@@ -16,8 +16,8 @@ const SCRIPT: [&str; 4] = [
 pub fn page(trace: &Trace) -> String {
     let header = &trace.header;
     let title = match &header.rule {
-        Some(rule) => format!("seed {}: {rule}", header.seed),
-        None => format!("seed {}", header.seed),
+        Some(rule) => format!("{}: {rule}", header.title()),
+        None => header.title(),
     };
     let data = serde_json::to_string(&Data::of(trace)).expect("plain data serialises");
     // Escape `<`, or `</script>` in the data would end the element.

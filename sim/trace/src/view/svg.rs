@@ -70,7 +70,7 @@ impl<'c> Diagram<'c> {
         let title = match &header.rule {
             Some(rule) if omitted > 0 => format!("{rule} ({omitted} earlier events are omitted)"),
             Some(rule) => rule.clone(),
-            None => format!("seed {}", header.seed),
+            None => header.title(),
         };
         let title = wrap(&title, (PAGE_WIDTH - 2 * MARGIN) / TITLE_CHAR_WIDTH);
         let lanes = lanes(trace, events);

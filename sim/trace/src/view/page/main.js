@@ -307,7 +307,8 @@ function begin() {
   const head = run.header;
   $("verdict").textContent = head.verdict;
   $("verdict").classList.toggle("pass", head.verdict === "pass");
-  $("run").textContent = `seed ${head.seed} · profile ${head.profile}${head.commit ? ` · commit ${head.commit}` : ""} · ${clock(time[N - 1] || 0)} s simulated`;
+  const title = head.profile ? `seed ${head.seed} · profile ${head.profile}` : "scenario";
+  $("run").textContent = `${title}${head.commit ? ` · commit ${head.commit}` : ""} · ${clock(time[N - 1] || 0)} s simulated`;
   $("rule").textContent = head.rule || "Nothing was broken";
   $("seen").textContent = head.seen;
   $("command").textContent = head.command;
