@@ -19,7 +19,8 @@ pub(crate) fn fire_first(seed: u64, steps: &[Step]) {
         let (_, read) = moving(client, join(writes, reader.get_data_and_watch(path))).await;
         let (node, next_watch) = read?;
         if node.stat.version != watched.stat.version {
-            assert!(fired(watch).is_some(), "the data came before its event");
+            let event = fired(watch).expect("the data came before its event");
+            assert_eq!(event.kind, EventKind::NodeDataChanged);
         }
         // An event that arrives right behind the reply is taken for one of the next watch.
         if let Some(zxid) = fired(next_watch).and_then(|it| it.zxid) {

@@ -32,6 +32,8 @@ impl Versions {
         let mut values = self.values.borrow_mut();
         let known = values.entry(version).or_insert(value.to_vec());
         assert!(known == value, "version {version} has two values");
+        let copies = values.values().filter(|it| *it == value).count();
+        assert!(copies == 1, "version {version} repeats another write");
     }
 }
 
