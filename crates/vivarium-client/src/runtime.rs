@@ -112,7 +112,8 @@ pub async fn timeout<F: Future>(duration: Duration, future: F) -> Option<F::Outp
 /// The monotonic clock. Subtract two of its readings in place of [`Instant::elapsed`], which reads
 /// the real clock.
 pub fn now() -> Instant {
-    Handle::current().now()
+    // Each event reads the clock, and a handle to tokio would cost an allocation.
+    Handle::scoped().map_or_else(|| tokio::time::Instant::now().into_std(), |it| it.now())
 }
 
 /// The wall clock.

@@ -63,8 +63,11 @@ impl Handle {
     }
 
     pub(crate) fn current() -> Handle {
-        let scoped = CURRENT.try_with(|current| current.borrow().clone());
-        scoped.ok().flatten().unwrap_or_else(Handle::on_tokio)
+        Handle::scoped().unwrap_or_else(Handle::on_tokio)
+    }
+
+    pub(super) fn scoped() -> Option<Handle> {
+        CURRENT.try_with(|current| current.borrow().clone()).ok()?
     }
 
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
