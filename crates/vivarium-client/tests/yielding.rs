@@ -352,14 +352,19 @@ fn a_thread_that_polls_10_ms_apart_never_misses_twice_running() {
     for executor in EXECUTORS {
         let mut sources = ended(&ensemble);
         executor.run(|clock| async move {
-            for at_once in [1, 2, 7] {
+            for (at_once, with_waker) in [(1, 0), (1, 1), (2, 0), (2, 1), (7, 0), (7, 3), (7, 7)] {
                 for sources in sources.chunks_mut(at_once) {
                     let mut misses = [0; 7];
                     for _ in 0..3 * BUDGET {
                         clock.advance(TURN);
-                        for (source, misses) in sources.iter_mut().zip(&mut misses) {
-                            *misses = source.wait().now_or_never().map_or(*misses + 1, |()| 0);
-                            assert!(*misses < 2, "{executor:?}, {at_once} at once");
+                        for (index, source) in sources.iter_mut().enumerate() {
+                            let polled = if index < with_waker {
+                                future::poll_immediate(source.wait()).await
+                            } else {
+                                source.wait().now_or_never()
+                            };
+                            misses[index] = polled.map_or(misses[index] + 1, |()| 0);
+                            assert!(misses[index] < 2, "{executor:?}, {at_once}, {with_waker}");
                         }
                     }
                 }
@@ -369,22 +374,22 @@ fn a_thread_that_polls_10_ms_apart_never_misses_twice_running() {
 }
 
 #[test]
-fn a_slow_reader_yields_although_it_polls_a_cache_before_each_piece_of_work() {
+fn a_slow_loop_yields_although_it_polls_a_cache_before_each_piece_of_work() {
     let ensemble = Ensemble::start_blocking(1).unwrap();
     for executor in EXECUTORS {
-        let ([mut watch, ..], (zk, _guard)) = (ended(&ensemble), open(&ensemble));
-        let mut cache = zk.wait(CachedTree::node(&zk, "/b")).unwrap();
-        executor.run(|clock| async move {
-            let mut round = async move || {
-                watch.wait().await;
-                assert!(cache.changed().now_or_never().is_none());
-                clock.advance(TURN);
-            };
-            assert!(
-                rounds_in_a_turn(&mut round).await <= 2 * BUDGET,
-                "{executor:?}"
-            );
-        });
+        let (sources, (zk, _guard)) = (ended(&ensemble), open(&ensemble));
+        for (name, mut source) in Source::NAMES.into_iter().zip(sources) {
+            let mut cache = zk.wait(CachedTree::node(&zk, "/b")).unwrap();
+            executor.run(|clock| async move {
+                let mut round = async move || {
+                    source.wait().await;
+                    assert!(cache.changed().now_or_never().is_none());
+                    clock.advance(TURN);
+                };
+                let rounds = rounds_in_a_turn(&mut round).await;
+                assert!(rounds <= 2 * BUDGET, "{executor:?}, {name}: {rounds}");
+            });
+        }
     }
 }
 

@@ -10,6 +10,11 @@
 //! - A wait that has been pending is never held back.
 //! - Any other is held back only if the budget is gone, and its thread has spent 128 units since
 //!   a result that was waited for.
+//!
+//! A caller that polls now and then makes a new future each time. So a new future counts as having
+//! been pending if one was held back 10 ms ago, and there has been no result since. The price is that
+//! a loop may never yield if it polls one of these futures once with its own waker, as `poll!` does,
+//! and then blocks for 10 ms.
 
 use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
@@ -38,8 +43,16 @@ struct Streak {
     units: u8,
     paid_until: Option<Instant>,
     last_result: Option<Instant>,
-    /// When the first wait since the last result was held back.
-    held_since: Option<Instant>,
+    /// When the first wait since the last result was held back, with a waker and without one.
+    held_since: [Option<Instant>; 2],
+}
+
+impl Streak {
+    /// Holding back `now_or_never` makes no task yield, so that must not excuse the next `await`.
+    /// Its waker does nothing, and has no data.
+    fn held_since(&mut self, cx: &Context<'_>) -> &mut Option<Instant> {
+        &mut self.held_since[usize::from(cx.waker().data().is_null())]
+    }
 }
 
 /// Waits for `future` by the rules of this module.
@@ -55,12 +68,13 @@ pub(crate) struct Pace {
 
 impl Pace {
     pub(crate) async fn wait<F: Future>(mut self, future: F) -> F::Output {
-        // A caller that polls now and then makes a new future each time. Its wait began with the
-        // one that was held back.
-        let held_since = STREAK.get().held_since;
-        self.has_waited |= held_since.is_some_and(|it| it + Slice::LENGTH <= super::now());
         let mut future = pin!(future);
-        poll_fn(|cx| self.poll(cx, |cx| future.as_mut().poll(cx))).await
+        poll_fn(|cx| {
+            let held_since = *STREAK.get().held_since(cx);
+            self.has_waited |= held_since.is_some_and(|it| it + Slice::LENGTH <= super::now());
+            self.poll(cx, |cx| future.as_mut().poll(cx))
+        })
+        .await
     }
 
     pub(crate) fn poll<T>(
@@ -72,7 +86,7 @@ impl Pace {
         let is_due = streak.units >= UNITS_MAX;
         if is_due && !has_waited && !has_budget() {
             streak.units = streak.units.wrapping_add(1);
-            streak.held_since.get_or_insert_with(super::now);
+            streak.held_since(cx).get_or_insert_with(super::now);
             STREAK.set(streak);
             ForcedYield::record();
             // Tokio's own wake-up comes after it has looked at its sockets and timers.
@@ -103,7 +117,7 @@ impl Pace {
                 unit.made_progress();
             }
         }
-        (streak.last_result, streak.held_since) = (Some(now), None);
+        (streak.last_result, streak.held_since) = (Some(now), [None; 2]);
         STREAK.set(streak);
         if !has_budget_remaining() {
             // `select!` will yield without polling any of its branches.
