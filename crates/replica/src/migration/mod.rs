@@ -14,6 +14,7 @@
 //! history does not contain before the cutover is sent again to the new leader, so each request
 //! takes effect once.
 
+mod forwarding;
 pub(crate) mod needs;
 mod outcome;
 mod pending;
@@ -23,8 +24,8 @@ pub(crate) use outcome::{is_cutover_txn, refusal_of};
 use crate::addresses::DialAddress;
 use crate::api::Config;
 use crate::io::Output;
-use crate::messages::{ForwardedRequest, FromLeader, RequestTag, ToLeader, Verdict, WireRefusal};
-use crate::notice::{Migration, Notice, RefusalReason};
+use crate::messages::{FromLeader, ToLeader, Verdict};
+use crate::notice::{Migration, Notice};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::string::{String, ToString};
@@ -35,10 +36,7 @@ use ops_core::finish::{self, is_cutover};
 use pending::PendingRequests;
 use zab_core::{LinkId, Role, SyncTag};
 use zab_node::links::PeerPort;
-use zk_proto::decode_op;
-use zk_types::{
-    Epoch, ErrorCode, Instant, MemberAddress, ServerId, SessionId, TxnHeader, WallTime, Zxid,
-};
+use zk_types::{Epoch, Instant, MemberAddress, ServerId, TxnHeader, WallTime, Zxid};
 use znode_tree::TreeConfig;
 
 /// Old servers get ids counting down from `u64::MAX`, by their index in the configuration.
@@ -62,9 +60,6 @@ pub fn is_old_server(server: ServerId) -> bool {
 fn old_server(index: usize) -> ServerId {
     ServerId(u64::MAX - u64::try_from(index).unwrap_or(0))
 }
-
-/// The timeout of a session in milliseconds, `None` if the session is not known.
-type TimeoutOf<'t> = dyn Fn(SessionId) -> Option<i32> + 't;
 
 #[derive(Clone)]
 pub(crate) struct Migrator {
@@ -371,37 +366,6 @@ impl Migrator {
         self.pending.take_unanswered()
     }
 
-    /// Forwards a message to the old leader, or holds it for the new one. `timeout_of` returns a
-    /// session's negotiated timeout.
-    pub(crate) fn send_to_leader(&mut self, message: ToLeader, timeout_of: &TimeoutOf<'_>) {
-        match self.stage {
-            Stage::Following => self.forward(message, timeout_of),
-            // The first leader restarts every session's timeout anyway.
-            Stage::Bootstrapping(_) if matches!(message, ToLeader::Touched { .. }) => {}
-            Stage::Bootstrapping(_) => self.pending.hold(message),
-            Stage::Disconnected | Stage::Late(_) | Stage::Done(_) => {}
-        }
-    }
-
-    /// Drops held messages whose clients have disconnected. The first election may wait days for a
-    /// missing server.
-    pub(crate) fn forget(&mut self, is_abandoned: impl FnMut(&ToLeader) -> bool) {
-        self.pending.forget(is_abandoned);
-    }
-
-    /// Starts a sync, or holds it for the new leader.
-    pub(crate) fn sync(&mut self, tag: SyncTag) {
-        self.pending.sync(tag);
-        if self.stage == Stage::Following {
-            self.observer.sync();
-        }
-    }
-
-    /// The request of this server that a transaction answers.
-    pub(crate) fn take_pending(&mut self, transaction: &Transaction) -> Option<RequestTag> {
-        self.pending.complete(&transaction.header, &transaction.txn)
-    }
-
     /// Reports a write that the old ensemble committed after the cutover, even while the new one is
     /// still bootstrapping.
     pub(crate) fn on_write_after_cutover(&mut self, transaction: &Transaction) {
@@ -441,64 +405,6 @@ impl Migrator {
                 lost_writes: self.lost_writes,
             },
         }
-    }
-
-    fn forward(&mut self, message: ToLeader, timeout_of: &TimeoutOf<'_>) {
-        match message {
-            ToLeader::Request(request) => {
-                let knows_containers = self.observer.knows_containers();
-                let operation = outcome::operation_for_apache(request.opcode, knows_containers);
-                let Some(operation) = operation else {
-                    // A request without a session is this server's own.
-                    if request.session != SessionId::NONE {
-                        self.effects.push_back(Effect::Notice(Notice::Refused {
-                            ip: None,
-                            session: Some(request.session),
-                            path: None,
-                            why: RefusalReason::Migrating,
-                        }));
-                    }
-                    return self.refuse(&request, ErrorCode::Unimplemented);
-                };
-                // A malformed request makes a 3.9 leader reuse a zxid, and it commits nothing after
-                // that.
-                if decode_op(operation, &request.body, usize::MAX).is_err() {
-                    return self.refuse(&request, ErrorCode::MarshallingError);
-                }
-                let (client, opcode) = ((request.session, request.cxid), operation.code());
-                self.observer
-                    .request(client, opcode, &request.body, &request.identities);
-                self.pending.request(request);
-            }
-            ToLeader::Revalidate {
-                tag,
-                session,
-                timeout_ms,
-                scope,
-            } => {
-                self.observer.revalidate(session, timeout_ms);
-                self.pending.revalidate(tag, session, timeout_ms, scope);
-            }
-            ToLeader::Touched {
-                sessions: touched, ..
-            } => {
-                // The old leader counts the stated timeout from now on.
-                for session in touched {
-                    if let Some(timeout_ms) = timeout_of(session) {
-                        self.observer.touch(session, timeout_ms);
-                    }
-                }
-            }
-        }
-    }
-
-    fn refuse(&mut self, request: &ForwardedRequest, code: ErrorCode) {
-        let refused = FromLeader::Refused {
-            tag: request.tag,
-            refusal: WireRefusal::Error(code.code()),
-            after: Zxid::ZERO,
-        };
-        self.effects.push_back(Effect::Answer(refused));
     }
 
     /// Turns an output of the observer into effects, if it has any.
@@ -578,58 +484,5 @@ impl Migrator {
     fn notify(&mut self, what: Migration) {
         self.effects
             .push_back(Effect::Notice(Notice::Migration(what)));
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::messages::Scope;
-    use std::vec;
-
-    /// A server that has applied the cutover and waits for the first leader.
-    fn bootstrapping() -> Migrator {
-        let servers = [(String::from("old"), 2888)];
-        let config = Config::new(ServerId(1));
-        let tree = TreeConfig::new([1, 2]);
-        let now = Instant::from_millis(1_000);
-        let mut migrator = Migrator::new(&config, 3, &servers, tree, now);
-        migrator.on_cutover(&TxnHeader {
-            session: SessionId::NONE,
-            cxid: 0,
-            zxid: Zxid(7),
-            time: WallTime(0),
-        });
-        migrator
-    }
-
-    #[test]
-    fn only_connected_clients_requests_are_held_for_the_first_leader() {
-        let mut migrator = bootstrapping();
-        for tag in 1..=3 {
-            let session = SessionId(7);
-            let touched = ToLeader::Touched {
-                sessions: vec![session],
-            };
-            migrator.send_to_leader(touched, &|_| None);
-            let revalidate = ToLeader::Revalidate {
-                tag: RequestTag(tag),
-                session,
-                timeout_ms: 4_000,
-                scope: Scope::Global,
-            };
-            migrator.send_to_leader(revalidate, &|_| None);
-        }
-        let tag_of = |message: &ToLeader| {
-            if let ToLeader::Revalidate { tag, .. } = message {
-                Some(tag.0)
-            } else {
-                None
-            }
-        };
-        migrator.forget(|message| tag_of(message) == Some(2));
-        let (held, _) = migrator.on_first_leader();
-        let held: Vec<Option<u64>> = held.iter().map(tag_of).collect();
-        assert_eq!(held, [Some(1), Some(3)]);
     }
 }
