@@ -18,6 +18,7 @@ impl fmt::Debug for ServerSettings {
             peers,
             file_writer,
             stored_history: _,
+            unreported_ports: _,
             directories,
             backlog,
             record,

@@ -4,9 +4,9 @@ use crate::event::{EventSink, ServerEvent};
 use crate::event_log::stderr::default_sinks;
 use crate::file_updates::{FileWriter, without_files};
 use crate::io::PeerKerberosHandler;
-use crate::ports::BoundPort;
+use crate::ports::{Accepts, BoundPort};
 use recording::RecordTo;
-use replica::{KerberosAnswer, KerberosToken, Notice, Settings};
+use replica::{KerberosAnswer, KerberosToken, ListenAddress, Notice, Settings};
 use std::collections::BTreeMap;
 use std::mem;
 use std::net::SocketAddr;
@@ -51,6 +51,9 @@ pub struct ServerSettings {
     pub file_writer: Option<FileWriter>,
     /// The address history that [`ServerSettings::recover`] has found.
     pub(crate) stored_history: Option<Vec<u8>>,
+    /// The ports that `bind` leaves for `recover` to report. `bind` may run in the caller's async
+    /// task, where a sink that was written for the server's thread can panic.
+    pub(crate) unreported_ports: Vec<(ListenAddress, Accepts)>,
     /// The data directories.
     pub directories: DataDirectories,
     /// Connections that may wait to be accepted (`clientPortListenBacklog`).
@@ -100,6 +103,7 @@ impl ServerSettings {
             peers: BTreeMap::new(),
             file_writer: None,
             stored_history: None,
+            unreported_ports: Vec::new(),
             directories,
             backlog: ServerSettings::BACKLOG,
             record: None,

@@ -59,9 +59,8 @@ impl ServerSettings {
         all.extend(
             more.map(|(which, address)| Port::unbound(which, address).accepting(peer_ports_accept)),
         );
-        for port in &all {
-            self.report(ServerEvent::Port(port.listen_address(), port.accepts()));
-        }
+        let described = all.iter().map(|it| (it.listen_address(), it.accepts()));
+        self.unreported_ports = described.collect();
         self.replica.listen = all.iter().map(Port::listen_address).collect();
         self.replica.listen_backlog = Some(self.backlog);
         Ok(Ports {
@@ -113,6 +112,9 @@ impl ServerSettings {
     /// Apache's, or is in use by another server.
     pub fn recover(&mut self) -> Result<Recovered, SpawnError> {
         self.derive();
+        for (port, accepts) in mem::take(&mut self.unreported_ports) {
+            self.report(ServerEvent::Port(port, accepts));
+        }
         #[cfg(feature = "tls")]
         for warning in self.tls_warnings() {
             self.report(ServerEvent::UnsafeTls(warning));

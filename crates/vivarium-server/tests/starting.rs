@@ -74,3 +74,21 @@ async fn a_start_that_fails_leaves_no_server_running() {
     let first = addresses.lock().unwrap()[0];
     assert!(TcpStream::connect(first).is_err());
 }
+
+#[tokio::test]
+async fn ports_are_reported_outside_the_callers_runtime() {
+    let (sender, ports) = tokio::sync::mpsc::channel(2);
+    let builder = Ensemble::builder(1).adjust(move |settings| {
+        let sender = sender.clone();
+        settings.events = Box::new(move |event| {
+            if let shell_std::ServerEvent::Port(port, _) = event {
+                // This panics on a runtime's thread, even if the channel has room.
+                sender.blocking_send(*port).unwrap();
+            }
+        });
+    });
+    let mut ensemble = builder.start().await.unwrap();
+    ensemble.kill(1);
+    ensemble.restart(1).unwrap();
+    assert_eq!(ports.len(), 2);
+}
