@@ -358,9 +358,10 @@ fn describe(note: &Note, f: &mut fmt::Formatter<'_>) -> fmt::Result {
             f.write_str("starting a new epoch: the zxid counter is exhausted")
         }
         Note::DiskStalled => f.write_str("stopped serving until this node's disk has caught up"),
-        Note::LeaderSilent { leader } => {
-            write!(f, "leader {leader} has been silent for failover_timeout")
-        }
+        Note::LeaderSilent { leader } => write!(
+            f,
+            "leader {leader} has been silent for failover_timeout, or for peer_timeout during a snapshot"
+        ),
         Note::LeaderAbandoned { leader } => write!(
             f,
             "leaving leader {leader}, which is silent; if it only paused, raise failover_timeout and peer_timeout"
