@@ -8,7 +8,7 @@ use super::super::writers::{ALIVE, Writers, Written, longest_gap, parent_path};
 use crate::ensemble::{Ensemble, binary};
 use crate::process::{self, cargo, output, program, target};
 use crate::zk::{Session, Zk};
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
@@ -26,8 +26,8 @@ const SERVERS: usize = 3;
 const CLIENTS: usize = 30;
 /// How many writes all servers apply between two restarts.
 const WRITES_BETWEEN: u64 = 500;
-/// The maximum number of elections to force until the wanted server wins.
-const ELECTIONS_MAX: usize = 20;
+/// How many elections the wanted server may lose before it is made the only possible leader.
+const ELECTIONS_MAX: usize = 4;
 const TIMEOUT: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(10);
 
@@ -195,10 +195,32 @@ impl Rollout {
                 leader => self.restart("restart", leader, |_| Ok(()))?,
             }
         }
-        bail!(
-            "server {} wins none of {ELECTIONS_MAX} elections",
-            wanted + 1
-        )
+        match self.leader()? {
+            leader if leader == wanted => Ok(()),
+            leader => self.elect_by_longer_log(wanted, leader),
+        }
+    }
+
+    /// Releases up to 0.1.2 make no callbacks, so a single new server among them doubts its address
+    /// and ranks last. It must still lead when no other has the whole log. This interrupts service.
+    fn elect_by_longer_log(&mut self, wanted: usize, leader: usize) -> Result<()> {
+        let rival = (0..SERVERS).find(|server| ![wanted, leader].contains(server));
+        let (rival, from) = (rival.expect("there is a third server"), Instant::now());
+        self.stop(rival)?;
+        self.await_writes_on(&[wanted, leader])?;
+        self.stop(leader)?;
+        self.start(rival)?;
+        let started = Instant::now();
+        while self.ensemble.leader() != Some(wanted) {
+            ensure!(
+                started.elapsed() < TIMEOUT,
+                "server {} has the longer log, but does not lead",
+                wanted + 1
+            );
+            thread::sleep(POLL);
+        }
+        self.start(leader)?;
+        self.end_step("restart two at once", from)
     }
 
     fn restart(
@@ -214,16 +236,32 @@ impl Rollout {
         };
         let what = format!("{verb} {role} {}", server + 1);
         let from = Instant::now();
-        let status = self.ensemble.terminate(server)?;
-        ensure!(status.success(), "{what}: it ended with {status}");
+        self.stop(server)?;
         meanwhile(&self.ensemble)?;
+        self.start(server)?;
+        self.end_step(&what, from)
+    }
+
+    fn stop(&mut self, server: usize) -> Result<()> {
+        let status = self.ensemble.terminate(server)?;
+        ensure!(
+            status.success(),
+            "server {} ended with {status}",
+            server + 1
+        );
+        Ok(())
+    }
+
+    fn start(&mut self, server: usize) -> Result<()> {
         if self.upgraded.contains(&server) {
-            self.ensemble
-                .spawn_binary(self.new_program.clone(), server)?;
+            self.ensemble.spawn_binary(self.new_program.clone(), server)
         } else {
-            self.ensemble.spawn(server)?;
+            self.ensemble.spawn(server)
         }
-        self.await_writes().with_context(|| what.clone())?;
+    }
+
+    fn end_step(&mut self, what: &str, from: Instant) -> Result<()> {
+        self.await_writes().with_context(|| what.to_owned())?;
         let what = format!("{what}, then {}", self.describe_roles()?);
         self.steps.push((what, from, Instant::now()));
         Ok(())
@@ -232,11 +270,15 @@ impl Rollout {
     /// Waits until all servers serve, and each has applied further writes.
     fn await_writes(&mut self) -> Result<()> {
         self.ensemble.wait_until_all_serve(TIMEOUT)?;
-        let nodes = |server| self.ensemble.status(server).map(|status| status.nodes);
-        let most = (0..SERVERS).filter_map(nodes).max();
+        self.await_writes_on(&Vec::from_iter(0..SERVERS))
+    }
+
+    fn await_writes_on(&mut self, servers: &[usize]) -> Result<()> {
+        let nodes = |server: &usize| self.ensemble.status(*server).map(|status| status.nodes);
+        let most = servers.iter().filter_map(nodes).max();
         let wanted = most.context("nobody serves")? + WRITES_BETWEEN;
         let started = Instant::now();
-        while (0..SERVERS).any(|server| nodes(server) < Some(wanted)) {
+        while servers.iter().any(|server| nodes(server) < Some(wanted)) {
             ensure!(
                 started.elapsed() < TIMEOUT,
                 "not all servers apply {WRITES_BETWEEN} writes in {TIMEOUT:?}"
