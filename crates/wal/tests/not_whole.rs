@@ -4,7 +4,7 @@ use crate::lost_files::{last, without};
 use crate::set_aside::{alone, without_prefix};
 use crate::support::disk::{Crash, MemDisk};
 use crate::support::harness::{Harness, config, recover};
-use crate::support::model::{Sink, txn};
+use crate::support::model::{Sink, State, txn};
 use crate::support::rng::Rng;
 use wal::{Directory, Disk, DiskOp, DiskTask, File, FreeSpace, Replacement, Settled, Ticket, Wal};
 use zk_types::{Chain, Epoch, Promise, Record, RecordBody, Standing, Zxid};
@@ -142,6 +142,27 @@ pub(crate) fn files_that_are_not_whole_are_only_read_and_the_defect_names_one() 
             Epoch(if name == "identity" { 1 } else { 2 })
         );
     }
+}
+
+#[test]
+fn a_lost_history_is_noticed_from_the_first_record_on() {
+    let mut harness = Harness::without_crash_checks(1);
+    harness.promise(1);
+    harness.run_all();
+    let (wal, disk) = (&mut harness.wal, &mut harness.disk);
+    wal.write_history(Ticket(u64::MAX), HISTORY.to_vec());
+    let first = State::empty().next(Epoch(1), RecordBody::Marker);
+    wal.try_append(Ticket(u64::MAX), first).unwrap();
+    let mut checked = 0;
+    run(wal, disk, |disk, task| {
+        if !recover(&config(), &mut disk.clone()).1.is_empty() {
+            let mut disk = without(disk, |file| file.name == "history");
+            let (wal, ..) = recover(&config(), &mut disk);
+            assert!(wal.defect().is_some(), "stopped before {task:?}");
+            checked += 1;
+        }
+    });
+    assert!(checked > 0);
 }
 
 #[test]

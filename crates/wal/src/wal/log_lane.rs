@@ -286,9 +286,11 @@ impl Wal {
         self.history_sequence += 1;
         let ops = history::write(self.storage_id, self.history_sequence, payload);
         self.issue_log(ops, InFlight::History(ticket));
-        // The first records of an empty log lead to a manifest anyway.
-        let has_records = self.history.tail().zxid > Zxid::ZERO;
-        if has_records && !manifest::lists_history(self.manifest_sequence) {
+        // The manifest lists the file before any later record is written. Otherwise:
+        // 1. A record is acknowledged, and the server stops before its next manifest.
+        // 2. The file is lost, and recovery takes the log for one from a release without the file.
+        // 3. The server chooses a new history id, which its peers reject.
+        if !manifest::lists_history(self.manifest_sequence) {
             let nothing_else = AfterManifest::SnapshotsDropped(Vec::new());
             self.after_next_manifest.push(nothing_else);
         }
