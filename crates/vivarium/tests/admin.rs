@@ -2,6 +2,7 @@
 //! commands.
 
 use crate::console;
+use crate::support::deadline::wait_until;
 use crate::support::http::{get, get_status, send_raw, wait_for_readyz};
 use crate::support::{Process, TestDir, free_ports, shell_ok};
 use serde_json::{Map, Value};
@@ -140,7 +141,7 @@ fn an_observer_is_shown_as_one() {
     let leader = ports.iter().find(leads).unwrap();
     assert_eq!(query(leader, "zabstate")["voting"], true);
     // The observer may serve before the leader counts it as synced.
-    while query(leader, "observers")["synced_observers"] != 1 {}
+    wait_until(|| query(leader, "observers")["synced_observers"] == 1);
     assert_eq!(query(leader, "observers")["observers"][0]["sid"], 3);
     for server in &mut servers {
         server.stop();

@@ -1,5 +1,6 @@
 //! Commands that fail or are interrupted while they write files.
 
+use crate::support::deadline::output_of;
 use crate::support::{Process, TestDir, expect_exit, shell_ok};
 use std::fs::{self, File};
 use std::process::Command;
@@ -16,11 +17,11 @@ fn stopped_server(home: &TestDir) -> (String, String) {
 #[test]
 fn a_file_size_limit_is_reported() {
     let home = TestDir::new();
-    let output = Command::new("sh")
-        .args(["-c", r#"ulimit -f 1 && exec "$0" serve "$1""#])
-        .args([env!("CARGO_BIN_EXE_vivarium"), &home.standalone("")])
-        .output()
-        .unwrap();
+    let output = output_of(
+        Command::new("sh")
+            .args(["-c", r#"ulimit -f 1 && exec "$0" serve "$1""#])
+            .args([env!("CARGO_BIN_EXE_vivarium"), &home.standalone("")]),
+    );
     let error = String::from_utf8(output.stderr).unwrap();
     assert!(error.contains("ulimit -f"), "{}: {error}", output.status);
 }

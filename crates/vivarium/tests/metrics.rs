@@ -1,5 +1,6 @@
 //! The metrics port, with scrapers and misbehaving clients.
 
+use crate::support::deadline::wait_until;
 use crate::support::http::{connect, get, get_status, send_raw};
 use crate::support::{Process, TestDir, free_ports, shell_ok};
 use std::collections::BTreeSet;
@@ -76,12 +77,9 @@ fn a_read_only_server_does_not_count_as_serving() {
     let (_, _, page) = get(&port, "/metrics", "");
     assert!(page.contains("\nvivarium_serving 1\n"), "{page}");
     other.stop();
-    let page = loop {
-        let (_, _, page) = get(&port, "/metrics", "");
-        if page.contains("\nvivarium_server_state{value=\"read-only\"} 1\n") {
-            break page;
-        }
-    };
+    let page = || get(&port, "/metrics", "").2;
+    wait_until(|| page().contains("\nvivarium_server_state{value=\"read-only\"} 1\n"));
+    let page = page();
     assert!(page.contains("\nvivarium_serving 0\n"), "{page}");
     server.stop();
 }

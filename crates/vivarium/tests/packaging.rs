@@ -1,5 +1,6 @@
 //! The packaging scripts, run with the built binary.
 
+use crate::support::deadline::output_of;
 use crate::support::{Process, TestDir, free_ports};
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -16,12 +17,12 @@ pub(crate) fn script(
     variables: &[(&str, &str)],
 ) -> (i32, String, String) {
     // The first line of the script names its shell.
-    let output = Command::new(format!("{PACKAGING}/{name}"))
-        .args(arguments)
-        .env("VIVARIUM", PROGRAM)
-        .envs(variables.iter().copied())
-        .output()
-        .unwrap();
+    let output = output_of(
+        Command::new(format!("{PACKAGING}/{name}"))
+            .args(arguments)
+            .env("VIVARIUM", PROGRAM)
+            .envs(variables.iter().copied()),
+    );
     let text = |bytes| String::from_utf8(bytes).unwrap();
     let code = output.status.code().unwrap();
     (code, text(output.stdout), text(output.stderr))

@@ -1,5 +1,6 @@
 //! Replays the recordings of `serve --record`.
 
+use crate::support::deadline::wait_until;
 use crate::support::{Process, TestDir, free_ports, shell_ok};
 use recording::{Ending, ReadError, ReplayError, Replayed, replay, runs};
 use std::fs;
@@ -178,9 +179,7 @@ fn replayed(home: &TestDir) -> Vec<Replayed> {
 /// Waits until the recording of run number `run` is long enough to replay.
 fn wait_for_bytes(home: &TestDir, run: u32) {
     let part = recordings(home).join(format!("run-{run:06}/part-000001"));
-    while length(&part) < 16 * 1024 {
-        std::thread::yield_now();
-    }
+    wait_until(|| length(&part) >= 16 * 1024);
 }
 
 fn length(file: &Path) -> u64 {

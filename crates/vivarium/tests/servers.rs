@@ -1,5 +1,6 @@
 //! `vivarium serve` as a process: configuration errors, exit codes and signals.
 
+use crate::support::deadline::wait_until;
 use crate::support::{Process, TestDir, expect_exit, free_ports, run, shell, shell_ok};
 use std::fs;
 use std::net::TcpListener;
@@ -167,14 +168,10 @@ fn apaches_form_with_a_port_and_a_directory_works_and_defines_too() {
     let mut server = Process::start(&arguments);
     let port = server.wait_for_stdout("client port: ");
     let server_name = format!("127.0.0.1:{port}");
-    let conf = loop {
-        let answer = vivarium::four_letter::ask(&server_name, "conf", Duration::from_secs(5));
-        match answer.unwrap() {
-            // The server is still electing itself.
-            waiting if waiting.contains("not currently serving") => {}
-            conf => break conf,
-        }
-    };
+    let conf = || vivarium::four_letter::ask(&server_name, "conf", Duration::from_secs(5)).unwrap();
+    // The server may still be electing itself.
+    wait_until(|| !conf().contains("not currently serving"));
+    let conf = conf();
     for line in ["tickTime=500", "maxClientCnxns=7", "minSessionTimeout=1000"] {
         assert!(conf.contains(line), "{conf}");
     }

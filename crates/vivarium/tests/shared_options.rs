@@ -1,5 +1,6 @@
 //! The options that all commands share, and the files that are generated from the command line.
 
+use crate::support::deadline::output_of;
 use crate::support::http::wait_for_readyz;
 use crate::support::members::{ensemble, lines};
 use crate::support::{Process, TestDir, run};
@@ -13,11 +14,7 @@ const SUPER: &str = "digest:super:secret";
 /// The JSON that a command prints with this value of `VIVARIUM_AUTH`, or its error.
 fn output(variable: &str, arguments: &[&str]) -> Result<Value, String> {
     let mut command = Command::new(env!("CARGO_BIN_EXE_vivarium"));
-    let output = command
-        .env("VIVARIUM_AUTH", variable)
-        .args(arguments)
-        .output()
-        .unwrap();
+    let output = output_of(command.env("VIVARIUM_AUTH", variable).args(arguments));
     if output.status.success() {
         Ok(serde_json::from_slice(&output.stdout).unwrap())
     } else {

@@ -4,6 +4,7 @@ mod closed_trees;
 mod exact;
 mod scripts;
 
+use crate::support::deadline::wait_with_output;
 use crate::support::members::{ensemble, lines};
 use crate::support::{Process, TestDir, shell, shell_ok};
 use serde_json::Value;
@@ -71,7 +72,7 @@ fn output(address: &str, arguments: &[&str], input: &[u8]) -> Output {
     let mut stdin = child.stdin.take().unwrap();
     let input = input.to_vec();
     let writer = std::thread::spawn(move || stdin.write_all(&input));
-    let output = child.wait_with_output().unwrap();
+    let output = wait_with_output(child);
     writer.join().unwrap().unwrap();
     output
 }

@@ -1,6 +1,7 @@
 //! Backups of a past moment, from the directories of a stopped server.
 
 use crate::backup::{AdminServer, text};
+use crate::support::deadline::output_of;
 use crate::support::{Process, TestDir, free_ports, run};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -24,12 +25,12 @@ fn the_drill_of_the_manual_undoes_a_deleteall() {
         env::var("PATH").unwrap()
     );
     let home = TestDir::new();
-    let output = Command::new("sh")
-        .args(["-ec", &format!("trap 'kill $! || true' EXIT\n{drill}")])
-        .env("PATH", path)
-        .current_dir(home.path())
-        .output()
-        .unwrap();
+    let output = output_of(
+        Command::new("sh")
+            .args(["-ec", &format!("trap 'kill $! || true' EXIT\n{drill}")])
+            .env("PATH", path)
+            .current_dir(home.path()),
+    );
     let [out, error] =
         [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
     assert!(output.status.success(), "{out}{error}");

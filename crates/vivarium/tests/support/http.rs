@@ -1,5 +1,6 @@
 //! An HTTP client that returns the server's bytes unchanged.
 
+use super::deadline::wait_until;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
@@ -25,15 +26,8 @@ pub(crate) fn get_status(port: &str, path: &str, headers: &str) -> u16 {
     get(port, path, headers).0
 }
 
-/// Fails the test unless the server is ready within a minute.
 pub(crate) fn wait_for_readyz(port: &str) {
-    let clock = shell_std::Clock::start();
-    while get_status(port, "/readyz", "") != 200 {
-        assert!(
-            clock.now().as_millis() < 60_000,
-            "the server is never ready"
-        );
-    }
+    wait_until(|| get_status(port, "/readyz", "") == 200);
 }
 
 /// Sends a `GET`, and returns the response's status, headers and body.

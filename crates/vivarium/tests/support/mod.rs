@@ -5,9 +5,11 @@
     reason = "each test file uses its part"
 )]
 
+pub(crate) mod deadline;
 pub(crate) mod http;
 pub(crate) mod members;
 
+use deadline::{kill_if_late, output_of};
 use nix::sys::wait::{WaitPidFlag, waitpid};
 use nix::unistd::Pid;
 use std::fs::{self, File};
@@ -108,7 +110,7 @@ impl Process {
     pub(crate) fn wait_for_stdout(&mut self, beginning: &str) -> String {
         loop {
             let mut line = String::new();
-            let read = self.out.read_line(&mut line).unwrap();
+            let read = kill_if_late(self.pid(), || self.out.read_line(&mut line)).unwrap();
             assert_ne!(read, 0, "it ended: {}", self.standard_error());
             if let Some(rest) = line.strip_prefix(beginning) {
                 return rest.trim().to_owned();
@@ -183,7 +185,7 @@ impl Process {
     /// Asks the process to stop, and checks that the process succeeds.
     pub(crate) fn stop(&mut self) {
         self.signal("TERM");
-        let status = self.child.wait().unwrap();
+        let status = kill_if_late(self.pid(), || self.child.wait()).unwrap();
         assert!(status.success(), "{status}: {}", self.standard_error());
     }
 
@@ -193,10 +195,7 @@ impl Process {
     }
 
     pub(crate) fn signal(&self, name: &str) {
-        // Shells have `kill` built in; some systems lack the program.
-        let command = format!("kill -{name} {}", self.pid());
-        let status = Command::new("sh").args(["-c", &command]).status().unwrap();
-        assert!(status.success());
+        signal(self.pid(), name);
         if name == "STOP" {
             // The other threads keep running until one has been scheduled to take the signal.
             let pid = Pid::from_raw(self.pid().cast_signed());
@@ -213,9 +212,16 @@ impl Drop for Process {
     }
 }
 
+fn signal(pid: u32, name: &str) {
+    // Shells have `kill` built in; some systems lack the program.
+    let command = format!("kill -{name} {pid}");
+    let status = Command::new("sh").args(["-c", &command]).status().unwrap();
+    assert!(status.success());
+}
+
 /// Runs the program to its end: exit code, standard output, standard error.
 pub(crate) fn run(arguments: &[&str]) -> (Option<i32>, String, String) {
-    let output = Command::new(PROGRAM).args(arguments).output().unwrap();
+    let output = output_of(Command::new(PROGRAM).args(arguments));
     let text = |bytes| String::from_utf8(bytes).unwrap();
     (
         output.status.code(),
