@@ -72,6 +72,10 @@ pub(crate) fn supervise(
         }
     }
     let has_succeeded = cargo.wait()?.success();
+    // Cargo's summary names only binaries, and a CI service may keep only the end of the log.
+    for name in &watchdog.failures {
+        on_line(&format!("test: failed: {name}"));
+    }
     Ok((watchdog.total, has_succeeded && watchdog.total.failed == 0))
 }
 
@@ -124,6 +128,7 @@ struct Watchdog {
     /// The results of the current binary, which prints no summary if it is killed.
     current: Counts,
     total: Counts,
+    failures: Vec<String>,
 }
 
 struct Running {
@@ -170,6 +175,7 @@ impl Watchdog {
             self.running.remove(&name);
             self.current.passed += u64::from(result == "ok");
             self.current.failed += u64::from(result == "FAILED");
+            self.failures.extend((result == "FAILED").then_some(name));
         }
     }
 
@@ -177,6 +183,7 @@ impl Watchdog {
         self.total.add(counts);
         *self = Watchdog {
             total: self.total,
+            failures: std::mem::take(&mut self.failures),
             ..Watchdog::default()
         };
     }
@@ -188,6 +195,7 @@ impl Watchdog {
             let age = now.saturating_sub(test.since);
             if age >= MINUTE * HUNG_MINUTES {
                 hung += 1;
+                self.failures.push(format!("{name} (hung)"));
                 on_line(&format!(
                     "test: {name} FAILED: it has run for {HUNG_MINUTES} minutes, so its binary is \
                      killed, and the rest of the binary's tests are skipped"

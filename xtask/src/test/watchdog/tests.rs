@@ -51,6 +51,7 @@ fn a_test_is_named_at_five_minutes_and_fails_at_thirty() {
             }
             watchdog.read(MINUTE * 40, SUMMARY.as_bytes(), &mut |_| ());
             assert_eq!(watchdog.total, counts(41 + 1, 2 + 2));
+            assert_eq!(watchdog.failures, ["y", "a::b (hung)"]);
         }
     }
 }
@@ -103,5 +104,6 @@ fn a_hung_binary_is_killed_and_the_next_one_runs() {
         |line| lines.push(line.to_owned()),
     );
     assert!(lines[0].starts_with("test: a::b FAILED"), "{lines:?}");
+    assert_eq!(lines.last().unwrap(), "test: failed: a::b (hung)");
     assert_eq!(outcome.unwrap(), (counts(41, 3), false));
 }
