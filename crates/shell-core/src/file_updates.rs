@@ -3,8 +3,8 @@
 
 use replica::{FileTicket, FileUpdate};
 use std::io;
-use std::sync::Arc;
 use std::sync::mpsc::Sender;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use zk_types::Membership;
 
 /// Makes one change durable. It is called off the server's thread, and may run for different files
@@ -17,6 +17,18 @@ pub struct FileJob {
     pub(crate) update: FileUpdate,
     pub(crate) writer: FileWriter,
     pub(crate) inline_outcome: Sender<FileOutcome>,
+    pub(crate) written: WrittenFiles,
+}
+
+/// The updates that have succeeded, until the replica hears of them. A stopping shell closes its
+/// queue first, so their outcomes never arrive there.
+#[derive(Clone, Default)]
+pub(crate) struct WrittenFiles(Arc<Mutex<Vec<FileTicket>>>);
+
+impl WrittenFiles {
+    pub(crate) fn tickets(&self) -> MutexGuard<'_, Vec<FileTicket>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 /// The result of a [`FileJob`], for [`crate::ServerLoop::file_updated`].
@@ -29,10 +41,11 @@ pub struct FileOutcome {
 impl FileJob {
     /// Changes the file. This blocks until the disk has synced.
     pub fn run(self) -> FileOutcome {
-        FileOutcome {
-            ticket: self.ticket,
-            result: (self.writer)(&self.update),
+        let (ticket, result) = (self.ticket, (self.writer)(&self.update));
+        if result.is_ok() {
+            self.written.tickets().push(ticket);
         }
+        FileOutcome { ticket, result }
     }
 
     pub(crate) fn run_inline(self) {

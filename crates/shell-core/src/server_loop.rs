@@ -11,7 +11,7 @@ use crate::address_history;
 use crate::compat::PeerOverrides;
 use crate::event::ServerEvent;
 use crate::failure::{Interruption, ServerFailure};
-use crate::file_updates::{FileJob, FileOutcome, FileWriter};
+use crate::file_updates::{FileJob, FileOutcome, FileWriter, WrittenFiles};
 use crate::io::{Connection, Io, Listener, PeerKerberosHandler, SocketId};
 use crate::mailbox::{Content, EvictCallback, Message, RestoreCallback};
 use crate::reporter::Reporter;
@@ -44,6 +44,7 @@ pub struct ServerLoop<I: Io> {
     pub(crate) peer_kerberos: Option<PeerKerberosHandler>,
     pub(crate) overrides: PeerOverrides,
     file_writer: Option<FileWriter>,
+    written: WrittenFiles,
     /// Inputs that answer an output. They wait for the end of the batch, because outputs must be
     /// drained first.
     deferred_inputs: Vec<Input<'static>>,
@@ -106,6 +107,7 @@ impl<I: Io> ServerLoop<I> {
             peer_kerberos: None,
             overrides: PeerOverrides::default(),
             file_writer: None,
+            written: WrittenFiles::default(),
             deferred_inputs: Vec::new(),
             file_outcomes: Vec::new(),
             restores: VecDeque::new(),
@@ -306,6 +308,7 @@ impl<I: Io> ServerLoop<I> {
 
     /// Handles the result of [`Io::update_file`].
     pub fn file_updated(&mut self, FileOutcome { ticket, result }: FileOutcome) {
+        self.written.tickets().retain(|it| *it != ticket);
         let why = result.err().map(|error| error.to_string());
         let outcome = why.as_deref().map_or(Ok(()), Err);
         self.step(Input::FileUpdated { ticket, outcome });
@@ -514,6 +517,7 @@ impl<I: Io> ServerLoop<I> {
             update,
             writer,
             inline_outcome,
+            written: self.written.clone(),
         });
         self.file_outcomes.extend(outcome.try_recv());
     }

@@ -77,7 +77,10 @@ impl Reactor {
                         self.server.lose_peers();
                     }
                 }
-                Event::Stop => return ControlFlow::Break(Ok(())),
+                Event::Stop => {
+                    self.server.end(Ok(()));
+                    return ControlFlow::Break(Ok(()));
+                }
             }
         }
         ControlFlow::Continue(())

@@ -4,6 +4,7 @@ use super::ServerLoop;
 use crate::failure::{Interruption, ServerFailure};
 use crate::io::Io;
 use crate::reporter::Reporter;
+use replica::io::{Input, Output};
 use std::ops::{Deref, DerefMut};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::{mem, thread};
@@ -53,6 +54,9 @@ impl<I: Io> Drop for Running<I> {
         // The sink goes last, because an owner may learn of the end from a channel that it holds.
         let reporter = mem::replace(&mut server.reporter, Reporter::new(drop));
         let freed = catch_unwind(AssertUnwindSafe(|| {
+            if outcome.is_ok() {
+                return server.finish_files();
+            }
             let _replica = { server }.replica;
             if matches!(outcome, Err(ServerFailure::Panicked)) {
                 // A recording notes a panic only if it is dropped during one.
@@ -87,6 +91,26 @@ impl<I: Io> ServerLoop<I> {
         self.restores.clear();
         self.evictions.clear();
         self.sockets.clear();
+    }
+
+    /// Waits for the file updates in progress, and runs those that are queued behind them.
+    /// Otherwise a stop just after two quick reconfigurations leaves the older list in the file.
+    fn finish_files(mut self) {
+        drop(self.io);
+        let Some(write) = self.file_writer else {
+            return;
+        };
+        for ticket in self.written.tickets().drain(..) {
+            let outcome = Ok(());
+            let input = Input::FileUpdated { ticket, outcome };
+            self.replica.step(self.now, self.wall, input);
+            while let Some(output) = self.replica.poll_vectored() {
+                if let Output::UpdateFile { update, .. } = output {
+                    // As after a crash, the next start finds the change in the log.
+                    let _ = write(&update);
+                }
+            }
+        }
     }
 
     /// As [`ServerLoop::hang_up`], and returns the shell's I/O.

@@ -32,6 +32,7 @@ macro_rules! plain_text {
             a_server_serves_while_another_process_has_its_quorum_port,
             the_last_message_to_a_peer_arrives_before_its_link_closes,
             a_reconfiguration_moves_the_ports_and_updates_the_member_file,
+            a_stop_writes_the_members_that_wait_behind_a_slow_write,
             an_ensemble_replicates_and_survives_the_loss_of_a_server,
             an_inspector_reads_metrics,
         );

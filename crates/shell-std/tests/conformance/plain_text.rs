@@ -1,6 +1,6 @@
 //! Plaintext tests that `mod.rs` runs on each shell (the server's I/O layer for one runtime).
 
-use super::shells::{Server, Shell};
+use super::shells::{Owner, Server, Shell};
 use crate::support::settings::standalone;
 use crate::support::{connect_request, get_large, reserve_port, with_quorum_port};
 use replica::{FileUpdate, ReconfigRules};
@@ -188,6 +188,35 @@ pub(super) async fn a_reconfiguration_moves_the_ports_and_updates_the_member_fil
     let root = client.exists("/").await.unwrap();
     assert!(root.is_some(), "connections stay open");
     server.stop();
+}
+
+pub(super) async fn a_stop_writes_the_members_that_wait_behind_a_slow_write(shell: Shell) {
+    let [old, first, last] = [(); 3].map(|()| MemberPorts::reserve());
+    let home = tempfile::tempdir().unwrap();
+    let mut settings = old.settings(home.path(), 1, &old.line(1));
+    settings.replica.config.reconfig = ReconfigRules::Checked { voters_min: 1 };
+    settings.replica.config.skip_acl = true;
+    let (written, updates) = mpsc::channel();
+    let disk = Arc::new(tokio::sync::Mutex::new(()));
+    let stall = Arc::clone(&disk).lock_owned().await;
+    settings.file_writer = Some(Arc::new(move |update| {
+        if let FileUpdate::Members { members, .. } = update {
+            let _disk = disk.blocking_lock();
+            let _ = written.send(members.to_string());
+        }
+        Ok(())
+    }));
+    let mut server = shell.serve(settings);
+    let client = connect(&server).await;
+    for line in [first.line(1), last.line(1)] {
+        client.reconfig(Some(&line), None, None).await.unwrap();
+    }
+    server.tell(Owner::Stops);
+    assert_eq!(server.next_role(), Role::Looking);
+    drop(stall);
+    server.outcome.recv().unwrap().unwrap();
+    let stored = updates.try_iter().last().unwrap();
+    assert!(stored.starts_with(&last.line(1)), "{stored}");
 }
 
 pub(super) async fn an_ensemble_replicates_and_survives_the_loss_of_a_server(shell: Shell) {
