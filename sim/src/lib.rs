@@ -45,6 +45,7 @@
 //! - `sim/unreached.txt`
 
 mod catalogue;
+mod delay;
 mod mutant;
 pub mod real;
 mod recordings;
@@ -53,6 +54,7 @@ mod scenario_file;
 mod shrink;
 
 pub use self::catalogue::{CatalogueEntry, catalogue};
+pub use self::delay::{Delay, run_with_delay};
 pub use self::mutant::{activate, kills, shrink_with_mutant, take_reached};
 pub use self::recordings::replay_recording;
 pub use self::run::{

@@ -92,7 +92,7 @@ pub fn trace_scenario(scenario: &Scenario, trace: Tracing) -> Outcome {
         let played = play(&scenario.script, trace, 0);
         played
             .playback
-            .into_outcome(scenario, played.report, &played.notes)
+            .into_outcome(scenario, played.report, played.notes.transcript)
     } else {
         scenario::run_scenario(scenario, trace)
     };

@@ -5,7 +5,7 @@ use sim_script::scenario::{Expect, ReadError, Scenario};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Reads a scenario file.
+/// Reads a scenario file, and prints its warnings.
 ///
 /// # Errors
 /// A message that names the file, and the first invalid line if there is one.
@@ -40,6 +40,7 @@ pub fn scenario_files(folder: &Path) -> Result<Vec<PathBuf>, String> {
     Ok(files)
 }
 
+#[expect(clippy::print_stderr, reason = "every command shows the warnings")]
 fn read_with(
     parse: fn(&str) -> Result<Scenario, ReadError>,
     file: &Path,
@@ -53,8 +54,12 @@ fn read_with(
             what: "the text is not UTF-8; save the file in that encoding".to_owned(),
         }
     });
-    text.and_then(|text| check_rule(parse(text)?, text))
-        .map_err(|error| format!("{name}: {error}"))
+    let scenario = text.and_then(|text| check_rule(parse(text)?, text));
+    let scenario = scenario.map_err(|error| format!("{name}: {error}"))?;
+    for warning in &scenario.warnings {
+        eprintln!("warning: {name}: {warning}");
+    }
+    Ok(scenario)
 }
 
 /// Checks the expected rule, because the scenario language does not know the rules.
@@ -62,7 +67,11 @@ fn check_rule(scenario: Scenario, text: &str) -> Result<Scenario, ReadError> {
     if let Expect::Violation { rule, .. } = &scenario.expect
         && !Rule::ALL.iter().any(|known| known.is_named_by(rule))
     {
-        let lines = (1..).zip(text.lines());
+        let is_expected_line =
+            |number| scenario.expected_lines.iter().any(|it| it.number == number);
+        let lines = (1..)
+            .zip(text.lines())
+            .filter(|(number, _)| !is_expected_line(*number));
         let expects = lines.filter(|(_, line)| line.trim_start().starts_with("expect"));
         return Err(ReadError {
             line: expects.last().map_or(1, |(number, _)| number),

@@ -13,7 +13,7 @@ use crate::run::{run_script, run_script_with_tape};
 use sim_core::internal::NoiseRules;
 use sim_engine::report::Report;
 use sim_script::options::{Options, Tracing};
-use sim_script::scenario::{Expect, Scenario, Verdict};
+use sim_script::scenario::{Scenario, Verdict};
 use sim_script::script::Script;
 
 /// The greatest number of rounds, even if the last round still removed parts.
@@ -56,10 +56,7 @@ impl Shrunk {
                 ),
                 format!("Rule: {rule}."),
             ],
-            has_shipped_mechanisms: false,
-            script,
-            anchored: Vec::new(),
-            expect: Expect::Pass,
+            ..Scenario::of(script)
         }
     }
 }

@@ -14,6 +14,13 @@ fn simulate(arguments: &str, exit_code: i32) -> (String, String) {
     (out, err)
 }
 
+/// Saves a scenario, and returns the options that name it.
+fn scenario(name: &str, text: &str) -> String {
+    let file = format!("{}/{name}.zks", env!("CARGO_TARGET_TMPDIR"));
+    std::fs::write(file, text).expect("the directory is writable");
+    format!("--scenario {name}.zks")
+}
+
 fn objects(text: &str) -> Vec<Value> {
     let parse = |line| serde_json::from_str(line).expect(line);
     text.lines().map(parse).collect()
@@ -71,14 +78,17 @@ fn with_the_shipped_mechanisms_only_a_violated_rule_fails() {
     let failover = "at 2s: isolate s3 for 1s\nwhen s2 leads: c1 sync /\nfaults end at 2.5s";
     for (name, text) in [
         ("failover.zks", failover),
-        ("skips.zks", "at 2s: c1 sync /\nfaults end at 1s"),
+        (
+            "skips.zks",
+            "at 2s: c1 sync /\nfaults end at 1s\nexpect c1 sync /",
+        ),
         ("void.zks", "expect void"),
     ] {
         std::fs::write(folder.join(name), text).unwrap();
     }
     simulate("--scenario shipped/failover.zks", 15);
     let (out, _) = simulate("shipped shipped", 0);
-    let totals = "2 ran, 0 failed, 0 void, 1 with a skipped action";
+    let totals = "2 ran, 0 failed, 0 void, 1 with a skipped action, 1 without an expected line";
     assert!(out.contains(totals) && out.contains("skips.zks"), "{out}");
     let (out, _) = simulate("shipped shipped --mutant commit-without-a-quorum", 10);
     assert!(
@@ -176,4 +186,57 @@ fn the_printed_command_repeats_a_variant() {
 #[test]
 fn a_run_without_a_script_cannot_have_other_noise() {
     simulate("--seed 1 --profile recipes --noise 2", 2);
+}
+
+#[cfg(mutants)]
+#[test]
+fn a_missing_line_exits_with_15_unless_a_violation_is_unexpected() {
+    let (text, mutant) = (
+        "faults end at 1s\nexpect s1 dies",
+        "--mutant commit-without-a-quorum",
+    );
+    let file = scenario("misses", text);
+    assert!(simulate(&file, 15).0.contains("line 2 (`expect s1 dies`)"));
+    assert!(
+        !simulate(&format!("{file} {mutant}"), 10)
+            .0
+            .contains("line 2")
+    );
+    let file = scenario("misses", &format!("{text}\nexpect safety \"S21\""));
+    simulate(&format!("{file} {mutant}"), 15);
+}
+
+#[test]
+fn a_line_that_comes_too_early_is_delayed_by_up_to_16_ms_in_every_view() {
+    let down_for = |ms: u32| {
+        let crash = format!("at 1s: crash s1 process back {ms}ms");
+        let later = "at 1s: pause s1 for 1ms\nat 1001ms: c1 whoami\nfaults end at 1002ms";
+        scenario("early", &format!("{crash}\n{later}"))
+    };
+    let (out, _) = simulate(&format!("{} --trace early.txt", down_for(3)), 0);
+    for part in [
+        "delayed by 4 ms",
+        "1.000000 fault crash",
+        "1.004000 fault pause",
+        "1.006000 all healed",
+    ] {
+        assert!(out.contains(part), "{out}");
+    }
+    let trace = std::fs::read_to_string(concat!(env!("CARGO_TARGET_TMPDIR"), "/early.txt"));
+    assert!(trace.unwrap().contains("pause s1"));
+    let (_, err) = simulate(&format!("replay {} --commands step", down_for(15)), 0);
+    assert!(err.contains("delayed by 16 ms"), "{err}");
+    let (out, _) = simulate(&down_for(17), 15);
+    assert!(out.contains("1.000000 skipped line 2"), "{out}");
+}
+
+#[test]
+fn a_statement_that_overrides_an_earlier_one_gets_a_warning() {
+    let text = "expect void\nexpect pass\nexpect  pass\nfaults end at 1s
+        ensemble 3 servers 1 client\nensemble 1 server 1 client\nexpect s1 is leading";
+    let (_, err) = simulate(&scenario("overrides", text), 0);
+    let warnings = Vec::from_iter(err.lines());
+    assert_eq!(warnings.len(), 2, "{err}");
+    assert!(warnings[0].contains("line 2: this overrides the verdict of line 1"));
+    assert!(warnings[1].contains("line 6: this overrides the `ensemble` of line 5"));
 }

@@ -7,6 +7,7 @@ mod crashes_and_partitions;
 mod debugger;
 mod diagrams;
 mod disks;
+mod expected_lines;
 mod failover;
 mod faults;
 mod golden;

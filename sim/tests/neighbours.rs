@@ -1,20 +1,14 @@
 //! Runs with two ensembles.
 
 use crate::helpers::options;
-use sim::{Expect, Options, Profile, Scenario, Tracing};
+use sim::{Options, Profile, Scenario, Tracing};
 
 #[test]
 fn a_printed_or_traced_run_is_the_same_run() {
     for seed in 0..4 {
         let options = options(seed, Profile::Neighbours);
         let (report, script) = sim::record(&options);
-        let scenario = Scenario {
-            title: Vec::new(),
-            has_shipped_mechanisms: false,
-            script,
-            anchored: Vec::new(),
-            expect: Expect::Pass,
-        };
+        let scenario = Scenario::of(script);
         let read = Scenario::read(&scenario.print().unwrap()).unwrap();
         assert_eq!(
             sim::run_scenario(&read).report.trace_hash,

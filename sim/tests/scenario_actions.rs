@@ -33,6 +33,16 @@ fn a_skipped_action_fails_the_scenario_unless_its_line_allows_that() {
             "when s3 leads: c1 get /",
             "waits for line 3",
         ),
+        (
+            "when s3 leads: c1 get /",
+            "when s3 looks: c1 get /",
+            "never held between line 3 and",
+        ),
+        (
+            "",
+            "when s1 durable 1.0: hide s1 history for 1s and crash lost",
+            "not yet a full member",
+        ),
         ("", "at 2s: restate members", "`knob reconfigures = true`"),
         (
             "",

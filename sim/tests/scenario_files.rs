@@ -1,9 +1,8 @@
-//! Runs each file in `sim/scenarios`. A transcript beside it must match too; `BLESS=1` rewrites it.
-//! A file with a `# Mutant:` line must also fail with that deliberate bug.
+//! Runs each file in `sim/scenarios`, with no delay. A file with a `# Mutant:` line must also fail
+//! with that deliberate bug.
 
-use crate::helpers::options;
-use sim::{Expect, Profile, Scenario, Verdict};
-use std::fs;
+use crate::helpers::{counter, options};
+use sim::{Profile, Scenario, Verdict};
 use std::path::{Path, PathBuf};
 
 fn scenarios() -> Vec<PathBuf> {
@@ -16,8 +15,7 @@ fn read(file: &Path) -> Scenario {
 }
 
 #[test]
-fn every_scenario_has_its_verdict_and_transcript() {
-    let bless = std::env::var_os("BLESS").is_some();
+fn every_scenario_has_its_verdict_and_expected_lines() {
     let files = scenarios();
     assert!(files.len() >= 5, "{files:?}");
     let mut surprises = Vec::new();
@@ -35,19 +33,6 @@ fn every_scenario_has_its_verdict_and_transcript() {
             outcome
                 .surprise
                 .map(|it| format!("{}: {it}", file.display())),
-        );
-        let transcript_file = file.with_extension("txt");
-        if !transcript_file.exists() {
-            continue;
-        }
-        let transcript = outcome.transcript.join("\n") + "\n";
-        if bless {
-            fs::write(&transcript_file, &transcript).expect("a transcript is written");
-        }
-        let reviewed = fs::read_to_string(&transcript_file).expect("a transcript");
-        assert_eq!(
-            transcript, reviewed,
-            "{file:?} has a new transcript; review it, and save it with BLESS=1"
         );
     }
     assert!(surprises.is_empty(), "{}", surprises.join("\n"));
@@ -78,6 +63,35 @@ fn every_scenario_violates_a_rule_with_each_of_its_mutants() {
         "these runs violate no rule; see \"Regression scenarios\" in docs/scenarios.md:\n{}",
         survivors.join("\n")
     );
+}
+
+#[test]
+fn every_scenario_states_its_point() {
+    let mut files = scenarios();
+    files.retain(|file| !file.parent().unwrap().ends_with("extra-runs"));
+    assert!(!files.is_empty());
+    files.retain(|file| {
+        let scenario = read(file);
+        scenario.mutants().next().is_none() && scenario.expected_lines.is_empty()
+    });
+    assert!(
+        files.is_empty(),
+        "add expected lines or a mutant to {files:#?}"
+    );
+}
+
+/// No other test that `faults.md` cites has a torn record, and no transcript shows one.
+#[test]
+fn the_power_loss_before_the_sync_tears_a_record() {
+    let text = include_str!("../scenarios/recovery/power-goes-everywhere-before-the-sync.zks");
+    let report = sim::run_scenario(&Scenario::read(text).unwrap()).report;
+    assert!(counter(&report, "torn record") > 0);
+}
+
+#[test]
+fn the_readme_shows_a_file_that_the_tests_run() {
+    let file = include_str!("../scenarios/session/ephemeral-goes-with-its-session.zks");
+    assert!(include_str!("../../README.md").contains(&format!("```text\n{file}```")));
 }
 
 #[test]
@@ -162,13 +176,7 @@ fn the_examples_of_the_manual_pass_with_the_shipped_mechanisms() {
 fn a_run_printed_as_a_scenario_replays_identically() {
     for seed in 0..6 {
         let (report, script) = sim::record(&options(seed, Profile::Lite));
-        let mut scenario = Scenario {
-            title: vec!["A run.".to_owned()],
-            has_shipped_mechanisms: false,
-            script,
-            anchored: Vec::new(),
-            expect: Expect::Pass,
-        };
+        let mut scenario = Scenario::of(script);
         // The kind of a fault is only used for counting, and is not printed.
         for injection in &mut scenario.script.faults {
             injection.kind = None;
@@ -245,6 +253,10 @@ fn an_error_names_the_invalid_line() {
         ("# Only\n# comments.\n", 2),
         ("at 5ms: do {\"die\":{}}", 1),
         ("expect victory", 1),
+        ("expect", 1),
+        ("expect pass and s2 leads", 1),
+        ("expect void if possible", 1),
+        ("expect 2.000400 c1 is connected", 1),
     ] {
         let error = Scenario::read(text).expect_err(text);
         assert_eq!(error.line, line, "{text}: {error}");

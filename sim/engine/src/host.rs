@@ -38,6 +38,7 @@ use crate::event::HostEvent;
 use crate::net::AddressChanges;
 use crate::net::Net;
 use crate::panics;
+use crate::playback::Playback;
 use replica::io::Input;
 use replica::{Config, ConnId, PeerKerberosAnswer, PeerKerberosToken, Replica};
 use sim_core::internal::{
@@ -68,6 +69,7 @@ pub(crate) struct Context<'w> {
     pub(crate) net: &'w mut Net,
     pub(crate) trace_hash: &'w mut TraceHash,
     pub(crate) notes: &'w mut Notes,
+    pub(crate) playback: Option<&'w mut Playback>,
     pub(crate) oracles: &'w mut Oracles,
     pub(crate) settings: &'w Settings,
     pub(crate) noise: &'w Noise,
@@ -86,6 +88,7 @@ macro_rules! context {
             net: &mut $env.net,
             trace_hash: &mut $env.trace_hash,
             notes: &mut $env.notes,
+            playback: $env.playback.as_deref_mut(),
             settings: &$env.settings,
             noise: &$env.noise,
             oracles: &mut $ensemble.oracles,
@@ -514,7 +517,7 @@ impl Host {
             Kind::Crash,
             now,
             server_name(self.index),
-            format!("dies: {}", crash_text(crash.kind)),
+            format!("dies: {}", crash_text(crash.kind, &running)),
         );
     }
 

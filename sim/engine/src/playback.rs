@@ -1,6 +1,8 @@
 //! Follows what becomes of each line of a scenario, so that none is dropped unnoticed.
 
 mod awaited;
+mod expected;
+mod loads;
 mod replies;
 
 pub(crate) use self::awaited::Awaited;
@@ -8,11 +10,11 @@ use crate::report::Report;
 use crate::scenario::{Outcome, surprise};
 use client_core::{ClientError, Response, Ticket};
 use sim_core::internal::Micros;
+use sim_script::fault::Fault;
 use sim_script::names::client_name;
-use sim_script::options::Tracing;
 use sim_script::scenario::{Scenario, print_request};
 use sim_script::script::{Ask, Line, Op};
-use sim_trace::notes::{Note, Notes};
+use sim_trace::transcript::Transcript;
 
 /// An action that did not happen.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,108 +38,131 @@ pub struct Playback {
     /// Faults that have had no effect yet.
     pub(crate) awaited: Vec<(Awaited, Line)>,
     skipped: Vec<Skipped>,
-    /// Kept apart from the run's notes, so that a scenario has the report and the trace of its seed.
-    notes: Vec<Note>,
+}
+
+/// Adds a request and its outcome to the transcript.
+pub fn settle(transcript: &mut Transcript, now: Micros, op: &Op, outcome: &str) {
+    let request = print_request(&op.ask).unwrap_or_else(|_| "a request".to_owned());
+    transcript.add(
+        now,
+        &client_name(op.client),
+        format_args!("{request} -> {outcome}"),
+    );
 }
 
 impl Playback {
-    pub fn skip(&mut self, now: Micros, line: &Line, why: &str) {
-        self.notes.push(Note {
-            time: now,
-            who: "skipped".to_owned(),
-            what: format!("line {} (`{}`), because {why}", line.number, line.text),
-        });
+    pub fn skip(&mut self, transcript: &mut Transcript, now: Micros, line: &Line, why: &str) {
+        let text = format!("line {} (`{}`), because {why}", line.number, line.text);
+        transcript.add(now, "skipped", text);
         let (line, why) = (line.clone(), why.to_owned());
         self.skipped.push(Skipped { line, why });
     }
 
-    /// Adds a request and its outcome to the transcript.
-    pub fn settle(&mut self, now: Micros, op: &Op, outcome: &str) {
-        let request = print_request(&op.ask).unwrap_or_else(|_| "a request".to_owned());
-        self.notes.push(Note {
-            time: now,
-            who: client_name(op.client),
-            what: format!("{request} -> {outcome}"),
-        });
-    }
-
-    pub(crate) fn on_submitted(&mut self, ticket: Ticket, op: Op) {
+    pub(crate) fn on_submitted(&mut self, transcript: &mut Transcript, ticket: Ticket, op: Op) {
         match op.ask {
             Ask::Request(_) => self.unanswered.push((ticket, op)),
             // The client's next state shows the outcome.
-            Ask::Close => self.settle(op.at, &op, "closing"),
+            Ask::Close => settle(transcript, op.at, &op, "closing"),
         }
     }
 
-    /// Settles the requests for which `answer` has a result, given the client and the ticket.
-    pub(crate) fn collect_answers(
+    /// Settles the request, if it is one of the script's.
+    pub(crate) fn on_reply(
         &mut self,
+        transcript: &mut Transcript,
         now: Micros,
-        mut answer: impl FnMut(usize, Ticket) -> Option<Result<Response, ClientError>>,
+        (client, ticket): (usize, Ticket),
+        result: &Result<Response, ClientError>,
     ) {
-        for (ticket, op) in std::mem::take(&mut self.unanswered) {
-            match answer(op.client, ticket) {
-                Some(result) => self.settle(now, &op, &replies::describe(&result)),
-                None => self.unanswered.push((ticket, op)),
-            }
+        let is_answered = |(it, op): &mut (Ticket, Op)| (op.client, *it) == (client, ticket);
+        if let Some((_, op)) = self.unanswered.extract_if(.., is_answered).next() {
+            settle(transcript, now, &op, &replies::describe(result));
         }
     }
 
-    /// Compares the run with what the scenario demands. `notes` are those of the run.
-    pub fn into_outcome(mut self, scenario: &Scenario, report: Report, notes: &Notes) -> Outcome {
-        let last_note = notes.kept().last().into_iter().chain(self.notes.last());
-        let end = last_note.fold(report.sim_ms * 1_000, |end, note| end.max(note.time));
-        for (_, op) in std::mem::take(&mut self.unanswered) {
-            self.settle(end, &op, "no reply");
+    /// Compares the run with what the scenario demands.
+    pub fn into_outcome(
+        mut self,
+        scenario: &Scenario,
+        report: Report,
+        mut transcript: Transcript,
+    ) -> Outcome {
+        let last_time = transcript.lines().last().map_or(0, |note| note.time);
+        let end = last_time.max(report.sim_ms * 1_000);
+        for (_, op) in &self.unanswered {
+            settle(&mut transcript, end, op, "no reply");
         }
         let wrong_verdict = surprise(&scenario.expect, &report);
         // After an unexpected violation, the rest of the file does not matter.
-        if !(wrong_verdict.is_some() && report.failed()) {
-            self.skip_the_rest(scenario, end, report.failed());
+        let has_unexpected_violation = wrong_verdict.is_some() && report.failed();
+        let mut expected_lines = &[][..];
+        if !has_unexpected_violation {
+            expected_lines = &scenario.expected_lines;
+            for (line, why) in self.unplayed(scenario) {
+                let why = if report.failed() {
+                    "the violation had ended the run"
+                } else {
+                    &why
+                };
+                self.skip(&mut transcript, end, &line, why);
+            }
         }
         self.skipped.sort_by_key(|it| it.line.number);
-        let complaints = self
-            .skipped
-            .iter()
-            .filter_map(|it| it.line.complaint(&it.why));
-        let surprises = Vec::from_iter(wrong_verdict.into_iter().chain(complaints));
-        let mut notes = Vec::from_iter(notes.kept().iter().chain(&self.notes));
-        notes.sort_by_key(|note| note.time);
-        let mut transcript = Notes::new(Tracing::Off, 0, 0);
-        for note in notes {
-            transcript.add(note.time, note.who.clone(), note.what.clone());
-        }
+        let lines = transcript.lines();
+        let found = expected::find(expected_lines, lines);
+        let mut surprises = Vec::from_iter(wrong_verdict);
+        surprises.extend(
+            self.skipped
+                .iter()
+                .filter_map(|it| it.line.complaint(&it.why)),
+        );
+        surprises.extend(expected::complaint(expected_lines, &found, lines));
+        let has_load = scenario.faults().any(|it| matches!(it, Fault::Load { .. }));
         Outcome {
             report,
-            transcript: transcript.lines(),
+            transcript: match has_load {
+                true => loads::abbreviate(lines, &found),
+                false => lines.iter().map(ToString::to_string).collect(),
+            },
             skipped: self.skipped,
+            missing: expected_lines.get(found.len()).cloned(),
+            has_unexpected_violation,
             surprise: (!surprises.is_empty()).then(|| surprises.join("\n")),
         }
     }
 
-    /// Skips the lines whose turn never came.
-    fn skip_the_rest(&mut self, scenario: &Scenario, end: Micros, has_failed: bool) {
+    /// The lines whose turn or effect never came, with the reason in a run that reached its end.
+    fn unplayed(&self, scenario: &Scenario) -> Vec<(Line, String)> {
+        let mut lines = Vec::new();
+        let mut add = |line: &Line, why: &str| lines.push((line.clone(), why.to_owned()));
         let script = &scenario.script;
-        let too_late = if has_failed {
-            "the violation had ended the run"
-        } else {
-            "it does not come before `faults end`"
-        };
         let ops = script.ops[self.ops..].iter().map(|op| &op.line);
         for line in ops.chain(script.faults[self.faults..].iter().map(|it| &it.line)) {
-            self.skip(end, line, too_late);
+            add(line, "it does not come before `faults end`");
         }
-        let unreached = &scenario.anchored[self.anchored..];
+        let (reached, unreached) = scenario.anchored.split_at(self.anchored);
         if let Some((first, later)) = unreached.split_first() {
-            let why = format!("`{}` never held while the faults lasted", first.fact);
-            self.skip(end, &first.line, &why);
+            let period = match reached.last() {
+                Some(last) => format!(
+                    "between line {} and the end of the faults",
+                    last.line.number
+                ),
+                None => "while the faults lasted".to_owned(),
+            };
+            add(
+                &first.line,
+                &format!("`{}` never held {period}", first.fact),
+            );
             for anchored in later {
-                let why = format!("it waits for line {}", first.line.number);
-                self.skip(end, &anchored.line, &why);
+                add(
+                    &anchored.line,
+                    &format!("it waits for line {}", first.line.number),
+                );
             }
         }
-        for (awaited, line) in std::mem::take(&mut self.awaited) {
-            self.skip(end, &line, awaited.why_missed());
+        for (awaited, line) in &self.awaited {
+            add(line, awaited.why_missed());
         }
+        lines
     }
 }

@@ -10,19 +10,30 @@ use sim_core::internal::Noise;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::options::Tracing;
-use sim_script::scenario::{Anchored, Expect, Fact, Scenario, Verdict, What};
+use sim_script::scenario::{Anchored, Expect, ExpectedLine, Fact, Scenario, Verdict, What};
 use std::sync::Arc;
 use zab_core::Role;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
     pub report: Report,
-    /// The events of the run, a line per event, to be reviewed and kept.
+    /// The events of the run, a line per event.
     pub transcript: Vec<String>,
     /// The actions that did not happen, including those that need not.
     pub skipped: Vec<Skipped>,
-    /// How the result differs from the expected one, if it does: a line for each difference.
+    /// The first expected line that did not appear.
+    pub missing: Option<ExpectedLine>,
+    pub has_unexpected_violation: bool,
+    /// How the result differs from the expected one, if it does: a line for each difference, and
+    /// indented lines for its details.
     pub surprise: Option<String>,
+}
+
+impl Outcome {
+    /// The skipped actions that have no `if possible`.
+    pub fn required_skips(&self) -> impl Iterator<Item = &Skipped> {
+        self.skipped.iter().filter(|it| !it.line.is_optional)
+    }
 }
 
 pub fn run_scenario(scenario: &Scenario, trace: Tracing) -> Outcome {
@@ -31,16 +42,13 @@ pub fn run_scenario(scenario: &Scenario, trace: Tracing) -> Outcome {
     let noise = Noise::new(script.seed, &script.noise);
     let mut world = World::play(Arc::new(script.clone()), noise, trace);
     world.env.playback = Some(Box::default());
-    for client in &mut world.workload.clients {
-        client.keep_answers();
-    }
+    world.env.notes.transcript.keep();
     let mut waiting = scenario.anchored.iter();
     let report = run::finish_with(&options, &mut world, |world| play(world, &mut waiting));
-    collect_answers(&mut world);
     let mut playback = world.env.playback.take().expect("it was set above");
     (playback.ops, playback.faults) = world.played();
     playback.anchored = scenario.anchored.len() - waiting.len();
-    playback.into_outcome(scenario, report, &world.env.notes)
+    playback.into_outcome(scenario, report, world.env.notes.transcript)
 }
 
 fn play(world: &mut World, waiting: &mut std::slice::Iter<'_, Anchored>) -> Result<(), Violation> {
@@ -57,16 +65,8 @@ fn play(world: &mut World, waiting: &mut std::slice::Iter<'_, Anchored>) -> Resu
                 What::Do(fault) => world.play_fault(fault, None, &next.line)?,
             }
         }
-        collect_answers(world);
     }
     world.verdict()
-}
-
-fn collect_answers(world: &mut World) {
-    let (now, clients) = (world.env.queue.now(), &mut world.workload.clients);
-    if let Some(playback) = &mut world.env.playback {
-        playback.collect_answers(now, |client, ticket| clients[client].take_answer(ticket));
-    }
 }
 
 /// How the verdict differs from the expected one, if it does.

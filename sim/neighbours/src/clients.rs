@@ -1,17 +1,19 @@
 //! Clients that open a session, create at most one znode, and close the session.
 
 use crate::histories::{HistoryId, Write};
+use crate::machines::Machines;
 use crate::site::Site;
 use client_core::{ClientError, ClientRequest, Create};
 use sim_core::internal::{Event, Micros, Port, SocketId};
 use sim_engine::Message;
-use sim_engine::playback::Playback;
+use sim_engine::playback::{Playback, settle};
 use sim_model::bytes::Bytes;
 use sim_model::wire::opcode;
 use sim_oracles::violation::Violation;
-use sim_script::names::{client_name, zxid_name};
-use sim_script::script::{Ask, Op};
+use sim_script::names::{client_name, server_name, zxid_name};
+use sim_script::script::{Ask, Line, Op};
 use std::collections::BTreeMap;
+use zk_types::SessionId;
 
 const TIMEOUT_TICKS: u64 = 3;
 const ALL_PERMISSIONS: i32 = 31;
@@ -40,20 +42,38 @@ struct Call {
 }
 
 impl Call {
-    fn settle(&mut self, playback: &mut Playback, now: Micros, outcome: &str) {
+    fn settle(&mut self, outcome: &str, machines: &mut Machines) {
         if let Some(op) = self.op.take() {
-            playback.settle(now, &op, outcome);
+            let now = machines.now();
+            settle(&mut machines.notes.transcript, now, &op, outcome);
+        }
+    }
+
+    fn on_handshake(&self, reply: &[u8], machines: &mut Machines) {
+        // The session follows the protocol version and the timeout.
+        let session = reply.get(8..).and_then(|it| Bytes(it).long().ok());
+        if let (Some(op), Some(session)) = (&self.op, session) {
+            let (now, transcript) = (machines.now(), &mut machines.notes.transcript);
+            transcript.on_session(SessionId(session), op.client);
+            let text = format!("is connected to {}", server_name(self.server));
+            transcript.add(now, &client_name(op.client), text);
         }
     }
 }
 
 impl Clients {
     /// Ends the calls that are still open.
-    pub(crate) fn into_playback(mut self, now: Micros) -> Playback {
+    pub(crate) fn into_playback(mut self, machines: &mut Machines) -> Playback {
         for call in self.calls.values_mut() {
-            call.settle(&mut self.playback, now, "no reply");
+            call.settle("no reply", machines);
         }
         self.playback
+    }
+
+    pub(crate) fn skip(&mut self, line: &Line, why: &str, machines: &mut Machines) {
+        let now = machines.now();
+        self.playback
+            .skip(&mut machines.notes.transcript, now, line, why);
     }
 
     pub(crate) fn is_calling(&self, server: usize) -> bool {
@@ -64,8 +84,11 @@ impl Clients {
     pub(crate) fn submit(&mut self, server: usize, ask: &Ask, op: Option<&Op>, site: &mut Site) {
         let Some(target) = site.servers.get(server).filter(|it| it.is_serving()) else {
             if let Some(op) = op {
-                self.playback
-                    .skip(op.at, &op.line, "the client's server was not serving");
+                self.skip(
+                    &op.line,
+                    "the client's server was not serving",
+                    &mut site.machines,
+                );
             }
             return;
         };
@@ -96,7 +119,7 @@ impl Clients {
             let is_late = machines.now() > call.began + TIMEOUT_TICKS * machines.settings.tick;
             if is_late {
                 machines.env.close(machines.client_of(call.server), *socket);
-                call.settle(&mut self.playback, machines.now(), "no reply");
+                call.settle("no reply", machines);
             }
             !is_late
         });
@@ -123,7 +146,7 @@ impl Clients {
             Event::Closed(socket) => {
                 if let Some(mut call) = self.calls.remove(&socket) {
                     let outcome = format!("error: {}", ClientError::ConnectionLoss);
-                    call.settle(&mut self.playback, site.machines.now(), &outcome);
+                    call.settle(&outcome, &mut site.machines);
                 }
             }
             Event::Start
@@ -154,6 +177,9 @@ impl Clients {
         call.received.extend_from_slice(bytes);
         while let Some(frame) = take_frame(&mut call.received) {
             call.replies += 1;
+            if call.replies == 1 {
+                call.on_handshake(&frame, &mut site.machines);
+            }
             let request = match (&call.create, call.replies) {
                 (Some(create), 1) if is_same_process => {
                     site.histories.on_sent(call.history, &create.path);
@@ -167,10 +193,15 @@ impl Clients {
                 (_, 1) => {
                     let now = site.machines.now();
                     if call.create.take().is_none() {
-                        call.settle(&mut self.playback, now, "closing");
+                        call.settle("closing", &mut site.machines);
                     } else if let Some(op) = call.op.take() {
-                        self.playback
-                            .skip(now, &op.line, "the client's server had stopped");
+                        let transcript = &mut site.machines.notes.transcript;
+                        self.playback.skip(
+                            transcript,
+                            now,
+                            &op.line,
+                            "the client's server had stopped",
+                        );
                     }
                     Message::new(opcode::CLOSE_SESSION).into_frame(1)
                 }
@@ -179,7 +210,8 @@ impl Clients {
                     let zxid = zxid_of_success(&frame);
                     if let Some(op) = call.op.take() {
                         let outcome = zxid.map_or("error: the server refused it", |_| "ok");
-                        self.playback.settle(site.machines.now(), &op, outcome);
+                        let now = site.machines.now();
+                        settle(&mut site.machines.notes.transcript, now, &op, outcome);
                     }
                     if let Some(zxid) = zxid {
                         let text = format!("created {} at {}", create.path, zxid_name(zxid));

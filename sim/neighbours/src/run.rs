@@ -55,7 +55,8 @@ fn play_as(script: &Script, options: &Options, hash_salt: u64) -> Played {
     Tally::default().resume();
     let trace = options.trace;
     let servers = script.knobs.server_machines();
-    let notes = Notes::new(trace, servers, servers);
+    let mut notes = Notes::new(trace, servers, servers);
+    notes.transcript.keep();
     let mut run = Run {
         site: Site::new(Machines::new(
             script.seed,
@@ -79,7 +80,7 @@ fn play_as(script: &Script, options: &Options, hash_salt: u64) -> Played {
     });
     Played {
         report: report.unwrap_or_else(|panic| Report::of_harness(options, &panic)),
-        playback: run.clients.into_playback(run.site.machines.now()),
+        playback: run.clients.into_playback(&mut run.site.machines),
         notes: run.site.machines.notes,
     }
 }
@@ -137,7 +138,7 @@ impl Run {
             clients.submit(op.client, &op.ask, Some(op), site);
         } else {
             let why = "the operator's mistake allowed no writes at the client's server";
-            clients.playback.skip(op.at, &op.line, why);
+            clients.skip(&op.line, why, &mut site.machines);
             clients.submit(op.client, &Ask::Close, None, site);
         }
     }
@@ -336,8 +337,7 @@ impl Run {
         self.clients.playback.faults += 1;
         if let Some(why) = self.refusal_of(fault) {
             self.clients
-                .playback
-                .skip(injection.at, &injection.line, why);
+                .skip(&injection.line, why, &mut self.site.machines);
             *self.counters.entry("skipped with neighbours").or_default() += 1;
             return;
         }

@@ -356,10 +356,14 @@ impl Server {
     }
 
     fn log(&mut self, notice: &Notice, machines: &mut Machines) {
-        if matches!(
-            notice,
-            Notice::SessionsExpired { .. } | Notice::SnapshotTaken { .. }
-        ) {
+        if let Notice::SessionsExpired { first, .. } = notice {
+            let now = machines.now();
+            return machines
+                .notes
+                .transcript
+                .on_expired(now, self.machine, first);
+        }
+        if let Notice::SnapshotTaken { .. } = notice {
             return;
         }
         self.has_reported_conflict |= is_conflict(notice);

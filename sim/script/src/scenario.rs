@@ -9,6 +9,7 @@
 //! at 1ms: c1 create /a "x"
 //! when s2 durable 1.2: crash s2 lost back 300ms
 //! faults end at 3s
+//! expect c1 create /a "x" -> created
 //! expect pass
 //! ```
 //!
@@ -17,6 +18,8 @@
 //! with `if possible`.
 
 mod compat;
+mod delay;
+mod expected;
 mod fact;
 mod layout;
 mod machines;
@@ -26,6 +29,8 @@ mod rare;
 mod read;
 mod requests;
 
+pub use self::delay::TimedLine;
+pub use self::expected::ExpectedLine;
 pub use self::fact::Fact;
 pub use self::machines::{drop_unknown_machines, unknown_machine};
 pub use self::read::ReadError;
@@ -50,9 +55,26 @@ pub struct Scenario {
     pub anchored: Vec<Anchored>,
     /// The expected end of the run.
     pub expect: Expect,
+    /// What the transcript must show, in order.
+    pub expected_lines: Vec<ExpectedLine>,
+    /// The lines that override earlier ones.
+    pub warnings: Vec<ReadError>,
 }
 
 impl Scenario {
+    /// A scenario that only demands that `script` passes.
+    pub fn of(script: Script) -> Self {
+        Scenario {
+            title: Vec::new(),
+            has_shipped_mechanisms: false,
+            script,
+            anchored: Vec::new(),
+            expect: Expect::Pass,
+            expected_lines: Vec::new(),
+            warnings: Vec::new(),
+        }
+    }
+
     /// The names in the `# Mutant:` comments. Each of these mutants must make the run fail.
     pub fn mutants(&self) -> impl Iterator<Item = &str> {
         let names = self.title.iter().filter_map(|it| it.strip_prefix(MUTANT));
@@ -74,6 +96,16 @@ impl Scenario {
             tick: baseline.tick,
             ..Settings::shipped(self.script.knobs.tick)
         }
+    }
+
+    /// The faults of the `at` and `when` lines.
+    pub fn faults(&self) -> impl Iterator<Item = Fault> {
+        self.actions()
+            .into_iter()
+            .filter_map(|(_, what)| match what {
+                What::Do(fault) => Some(fault),
+                What::Ask { .. } => None,
+            })
     }
 
     /// All requests and faults, in the order of their lines.

@@ -15,4 +15,5 @@ pub mod replay;
 pub mod shared_list;
 pub mod story;
 pub mod trace;
+pub mod transcript;
 pub mod view;

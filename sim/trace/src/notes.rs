@@ -2,8 +2,10 @@
 //! the full recorder.
 
 use crate::trace::{Kind, Recorder, clock};
+use crate::transcript::Transcript;
 use sim_core::internal::Micros;
 use sim_script::options::Tracing;
+use std::fmt;
 
 /// How many notes are kept; older ones are dropped.
 const NOTES_MAX: usize = 20_000;
@@ -16,9 +18,23 @@ pub struct Note {
     pub what: String,
 }
 
+impl Note {
+    /// Its line, without the time.
+    pub fn text(&self) -> String {
+        format!("{} {}", self.who, self.what)
+    }
+}
+
+impl fmt::Display for Note {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", clock(self.time), self.text())
+    }
+}
+
 #[derive(Clone, Debug)]
 pub struct Notes {
     kept: Vec<Note>,
+    pub transcript: Transcript,
     /// Present if the run is traced.
     pub recorder: Option<Box<Recorder>>,
 }
@@ -27,6 +43,7 @@ impl Notes {
     pub fn new(trace: Tracing, servers: usize, clients: usize) -> Self {
         Notes {
             kept: Vec::new(),
+            transcript: Transcript::default(),
             recorder: match trace {
                 Tracing::Off => None,
                 Tracing::Full => Some(Box::new(Recorder::new(servers, clients))),
@@ -47,6 +64,7 @@ impl Notes {
     /// Adds a note, and traces it as an event of this kind.
     pub fn add_as(&mut self, kind: Kind, time: Micros, who: String, what: String) {
         self.record(|recorder| recorder.add_note(kind, &who, &what));
+        self.transcript.add(time, &who, &what);
         if self.kept.len() == NOTES_MAX {
             self.kept.drain(..NOTES_MAX / 2);
         }
@@ -58,11 +76,6 @@ impl Notes {
         if let Some(recorder) = &mut self.recorder {
             update(recorder);
         }
-    }
-
-    pub fn lines(&self) -> Vec<String> {
-        let line = |note: &Note| format!("{} {} {}", clock(note.time), note.who, note.what);
-        self.kept.iter().map(line).collect()
     }
 
     /// The kept notes, oldest first.

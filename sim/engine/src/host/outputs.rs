@@ -63,7 +63,13 @@ impl Host {
 
     /// Logs a notice that is not part of the trace hash.
     fn log_notice(&mut self, notice: Notice, cx: &mut Context<'_>) {
-        if matches!(notice, Notice::Audit(_) | Notice::SessionsExpired { .. }) {
+        if let Notice::SessionsExpired { first, .. } = &notice {
+            return cx
+                .notes
+                .transcript
+                .on_expired(cx.queue.now(), self.index, first);
+        }
+        if let Notice::Audit(_) = notice {
             return;
         }
         let (now, name) = (cx.queue.now(), server_name(self.index));

@@ -4,11 +4,16 @@ use sim_core::internal::Survival;
 use sim_script::fault::CrashKind;
 use wal::{Directory, DiskOp};
 
-pub(super) fn crash_text(kind: CrashKind) -> &'static str {
+/// `running` are the disk operations that the crash interrupts.
+pub(super) fn crash_text(kind: CrashKind, running: &[DiskOp]) -> &'static str {
+    let syncs = |op| matches!(op, &DiskOp::Sync { .. } | &DiskOp::Truncate { .. });
     match kind {
         CrashKind::Process => "the process, not the machine",
         CrashKind::Disk => "an operation of its disk failed",
         CrashKind::Refusal => "it cannot use its disk",
+        CrashKind::Power(Survival::Lost) if running.iter().any(syncs) => {
+            "power loss, a running sync may have completed, other unsynced writes are gone"
+        }
         CrashKind::Power(Survival::Lost) => "power loss, everything unsynced is gone",
         CrashKind::Power(Survival::Mixed) => "power loss, some unsynced sectors survived",
         CrashKind::Power(Survival::Torn) => "power loss, some unsynced sectors survived in part",

@@ -5,7 +5,7 @@
 //! survive.
 
 use super::draw::Draw;
-use super::injector::{DOWN, HealAfter, OVER_BUDGET, Possible, require};
+use super::injector::{DAMAGED, DOWN, HealAfter, OVER_BUDGET, Possible, require};
 use super::loss::{Loss, loses_data, loss_of};
 use crate::handle::Handle;
 use crate::host::{LANES, Refusal, context};
@@ -290,15 +290,12 @@ fn check_files(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> Result<Poss
     const NO_FILE: &str = "the disk had no such file";
     const NO_COPIES: &str = "the disk had no such file with two intact copies";
     const UNPROVEN: &str = "recovery need not detect damage at that offset";
-    const DAMAGED: &str = "the disk had another fault already";
     let (hosts, oracles) = (&cx.ensemble.hosts, &mut cx.ensemble.oracles);
     let (host, disk) = (&hosts[server], &hosts[server].disk);
     match fault {
         Fault::LosePromise { .. } => {
-            require!(
-                disk.has_promise() && !oracles.has_forgotten(server),
-                "the disk had no promise"
-            );
+            require!(disk.has_promise(), "the disk had no promise");
+            require!(!oracles.has_forgotten(server), DAMAGED);
         }
         Fault::FlipBit {
             file, offset, bit, ..
@@ -334,7 +331,7 @@ fn check_files(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> Result<Poss
         Fault::CorruptCopy { file, copy, .. } => {
             require!(*copy < 2, "a file has the copies 0 and 1");
             require!(disk.has_two_copies(file), NO_COPIES);
-            require!(oracles.is_intact(server, host)?, DAMAGED);
+            return Ok(oracles.why_not_intact(server, host)?.map_or(Ok(()), Err));
         }
         Fault::CorruptCopies { file, .. } => {
             require!(disk.has_two_copies(file), NO_COPIES);
@@ -357,17 +354,14 @@ fn check_files(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> Result<Poss
             );
         }
         Fault::SwapDisks { with, .. } => {
-            let other = &hosts[*with];
             require!(*with != server, "it names one server twice");
-            require!(
-                host.has_own_files()
-                    && other.has_own_files()
-                    && disk.lies().is_none()
-                    && other.disk.lies().is_none()
-                    && oracles.is_intact(server, host)?
-                    && oracles.is_intact(*with, other)?,
-                DAMAGED
-            );
+            for server in [server, *with] {
+                let host = &hosts[server];
+                require!(host.has_own_files() && host.disk.lies().is_none(), DAMAGED);
+                if let Some(why) = oracles.why_not_intact(server, host)? {
+                    return Ok(Err(why));
+                }
+            }
         }
         _ => {}
     }

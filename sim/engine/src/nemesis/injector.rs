@@ -22,6 +22,7 @@ pub(super) type HealAfter = Option<Micros>;
 pub(crate) type Possible = Result<(), &'static str>;
 
 pub(super) const DOWN: &str = "the server was down";
+pub(super) const DAMAGED: &str = "the server's disk had another fault already";
 pub(super) const OVER_BUDGET: &str =
     "the ensemble need not survive the loss of this server's data now (the fault budget)";
 

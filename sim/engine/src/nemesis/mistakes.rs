@@ -2,7 +2,7 @@
 //! together, so one draw strikes any set of servers.
 
 use super::draw::Draw;
-use super::injector::{HealAfter, OVER_BUDGET, Possible, require};
+use super::injector::{DAMAGED, HealAfter, OVER_BUDGET, Possible, require};
 use crate::ensemble::mistakes::{Change, Harm};
 use crate::handle::Handle;
 use crate::host::Unmounted;
@@ -164,12 +164,10 @@ fn refused_mount(fault: &Fault, cx: &mut Handle<'_>) -> Result<Option<Unmounted>
 pub(super) fn check(fault: &Fault, cx: &mut Handle<'_>) -> Result<Possible, Violation> {
     let server = fault.servers()[0];
     let host = &cx.ensemble.hosts[server];
-    require!(
-        host.has_own_files()
-            && host.disk.lies().is_none()
-            && cx.ensemble.oracles.is_intact(server, host)?,
-        "the server's disk had another fault already"
-    );
+    require!(host.has_own_files() && host.disk.lies().is_none(), DAMAGED);
+    if let Some(why) = cx.ensemble.oracles.why_not_intact(server, host)? {
+        return Ok(Err(why));
+    }
     match fault {
         Fault::CopyFiles { .. } => {}
         Fault::MountLate {
@@ -179,10 +177,18 @@ pub(super) fn check(fault: &Fault, cx: &mut Handle<'_>) -> Result<Possible, Viol
         _ if refused_mount(fault, cx)?.is_some() => {}
         _ => {
             require!(cx.ensemble.may_make_mistake(server, cx.env)?, OVER_BUDGET);
-            require!(
-                cx.ensemble.has_target(server, harm(fault).0),
-                "there were no such files"
-            );
+            let (harm, _) = harm(fault);
+            let why = match harm {
+                Harm::Unmounted { .. } => {
+                    "no other voter would show the server that the ensemble exists"
+                }
+                Harm::Files(_, Change::Older) => {
+                    "`copy files` had saved no version that the other files would show to be older"
+                }
+                Harm::Files(_, Change::Cut { .. }) => "there were no such files with data",
+                Harm::Files(..) => "there were no such files",
+            };
+            require!(cx.ensemble.has_target(server, harm), why);
         }
     }
     Ok(Ok(()))

@@ -56,3 +56,11 @@ pub(super) fn requests(kind: LoadKind, count: usize, tag: &str) -> Vec<ClientReq
             .collect(),
     }
 }
+
+/// Whether a load may write this znode.
+pub(crate) fn writes(path: &str) -> bool {
+    let mut rests = [DIRECTORY, VALUE, LEAK]
+        .into_iter()
+        .filter_map(|it| path.strip_prefix(it));
+    rests.any(|rest| rest.is_empty() || rest.starts_with('/'))
+}

@@ -175,9 +175,14 @@ impl World {
         let op = self.op_now(client, ask.clone());
         let refusal = self.refusal_of(&op);
         if let Some(playback) = &mut self.env.playback {
+            let transcript = &mut self.env.notes.transcript;
             match refusal {
-                Some(why) => playback.skip(op.at, line, why),
-                None => playback.on_submitted(self.workload.clients[client].next_ticket(), op),
+                Some(why) => playback.skip(transcript, op.at, line, why),
+                None => playback.on_submitted(
+                    transcript,
+                    self.workload.clients[client].next_ticket(),
+                    op,
+                ),
             }
         }
         self.submit(client, ask.clone())
@@ -200,7 +205,12 @@ impl World {
         let playback = self.env.playback.as_mut().expect("it was seen above");
         let miss = playback.miss.take();
         match injected.err().or(miss.as_deref()) {
-            Some(why) => playback.skip(self.env.queue.now(), line, why),
+            Some(why) => playback.skip(
+                &mut self.env.notes.transcript,
+                self.env.queue.now(),
+                line,
+                why,
+            ),
             None => playback
                 .awaited
                 .extend(awaited.map(|it| (it, line.clone()))),

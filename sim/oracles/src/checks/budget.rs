@@ -130,7 +130,15 @@ impl Oracles {
 
     /// Whether a disk is undamaged, and its server is a member.
     pub fn is_intact(&mut self, server: usize, host: &impl Server) -> Result<bool, Violation> {
-        self.durability.is_intact(server, host.disk())
+        Ok(self.why_not_intact(server, host)?.is_none())
+    }
+
+    pub fn why_not_intact(
+        &mut self,
+        server: usize,
+        host: &impl Server,
+    ) -> Result<Option<&'static str>, Violation> {
+        self.durability.why_not_intact(server, host.disk())
     }
 
     /// Whether the running servers with all their data can begin an epoch: they are a quorum, or

@@ -25,15 +25,23 @@ impl Durability {
         self.images[server].proven_segment()
     }
 
-    /// Whether a disk is undamaged, and its server is a member.
-    pub(crate) fn is_intact(
+    /// `None` if a disk is undamaged, and its server is a member.
+    pub(crate) fn why_not_intact(
         &mut self,
         server: usize,
         disk: &impl DurableDisk,
-    ) -> Result<bool, Violation> {
+    ) -> Result<Option<&'static str>, Violation> {
         self.check_disk(server, disk)?;
         let is_damaged = self.is_corrupt(server) || self.lost[server] || self.lost_promise[server];
-        Ok(self.is_member(server) && self.images[server].promise_is_whole && !is_damaged)
+        Ok(if is_damaged {
+            Some("the server had not recovered from an earlier loss of data")
+        } else if !self.is_member(server) {
+            Some("the server was not yet a full member")
+        } else if !self.images[server].promise_is_whole {
+            Some("the two copies of the server's promise differed, as they do during a write")
+        } else {
+            None
+        })
     }
 
     /// The quorum rules that any server may use, now or after a restart.

@@ -21,6 +21,25 @@ pub(super) fn without_comment(line: &str) -> &str {
     line.trim()
 }
 
+/// The text with one space between its words. Spaces within quotes are data.
+pub(super) fn with_single_spaces(text: &str) -> String {
+    let (mut result, mut is_quoted) = (String::new(), false);
+    let mut letters = text.chars();
+    while let Some(letter) = letters.next() {
+        if is_quoted || !letter.is_whitespace() {
+            result.push(letter);
+        } else if !result.ends_with(' ') {
+            result.push(' ');
+        }
+        match letter {
+            '\\' if is_quoted => result.extend(letters.next()),
+            '"' => is_quoted = !is_quoted,
+            _ => {}
+        }
+    }
+    result
+}
+
 /// The first word, and the text after it.
 pub(super) fn first_word(text: &str) -> (&str, &str) {
     let text = text.trim();

@@ -61,6 +61,9 @@ impl Scenario {
             ));
         }
         lines.push(format!("faults end at {}", Time(script.knobs.faults_end)));
+        for line in &self.expected_lines {
+            lines.push(format!("expect {}", line.text));
+        }
         lines.push(match &self.expect {
             Expect::Pass => "expect pass".to_owned(),
             Expect::Void => "expect void".to_owned(),

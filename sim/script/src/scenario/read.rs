@@ -3,7 +3,7 @@
 
 use super::compat;
 use super::layout::{first_word, strip_if_possible, without_comment};
-use super::{Anchored, Expect, Fact, Scenario, Verdict, What, requests};
+use super::{Anchored, Expect, ExpectedLine, Fact, Scenario, Verdict, What, requests};
 use crate::fault::Injection;
 use crate::options::Profile;
 use crate::script::{Line, Op, Script};
@@ -11,6 +11,7 @@ use crate::settings::Settings;
 use crate::words::{Parsed, SyntaxError, Words, duration, invalid, numbered};
 use serde_json::Value;
 use sim_core::internal::{Domain, NoiseRules, Rule};
+use std::collections::BTreeMap;
 
 /// An invalid line in a scenario.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -54,28 +55,35 @@ impl Scenario {
     }
 
     fn read_over(knobs: Settings, text: &str) -> Result<Scenario, ReadError> {
-        let mut scenario = Scenario {
-            title: Vec::new(),
-            has_shipped_mechanisms: false,
-            script: Script {
-                seed: 0,
-                profile: Profile::Swarm,
-                knobs,
-                ops: Vec::new(),
-                faults: Vec::new(),
-                noise: NoiseRules::silent(),
-            },
-            anchored: Vec::new(),
-            expect: Expect::Pass,
-        };
+        let mut scenario = Scenario::of(Script {
+            seed: 0,
+            profile: Profile::Swarm,
+            knobs,
+            ops: Vec::new(),
+            faults: Vec::new(),
+            noise: NoiseRules::silent(),
+        });
         scenario.script.knobs.has_scripted_faults = true;
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         // A later line may make room again, so only the final number counts.
         let mut too_many_since = None;
+        let mut set_by = BTreeMap::new();
         for (number, line) in (1..).zip(text.lines()) {
+            let earlier = setting_of(line).and_then(|setting| {
+                let earlier = set_by.insert(setting.clone(), number)?;
+                Some((setting, earlier, scenario.clone()))
+            });
             scenario
                 .read_line(number, line.trim())
                 .map_err(|SyntaxError(what)| ReadError { line: number, what })?;
+            if let Some((setting, earlier, before)) = earlier
+                && before != scenario
+            {
+                let what = format!(
+                    "this overrides the {setting} of line {earlier}; delete one of the two"
+                );
+                scenario.warnings.push(ReadError { line: number, what });
+            }
             let Settings {
                 servers, clients, ..
             } = scenario.script.knobs;
@@ -144,7 +152,7 @@ impl Scenario {
                 self.script.knobs.faults_end = words.duration("a time")?;
                 words.end()
             }
-            "expect" => self.read_expect(rest),
+            "expect" => self.read_expect(number, rest),
             _ => invalid(format_args!("unknown statement `{verb}`")),
         }
     }
@@ -251,10 +259,25 @@ impl Scenario {
         Ok(())
     }
 
-    fn read_expect(&mut self, rest: &str) -> Parsed<()> {
-        let (verdict, rule) = first_word(rest);
-        let verdict: Verdict = from_json(&format!("{verdict:?}"))?;
+    fn read_expect(&mut self, number: usize, rest: &str) -> Parsed<()> {
+        if let Some(line) = ExpectedLine::read(number, rest) {
+            self.expected_lines.push(line);
+            return Ok(());
+        }
+        let (word, rule) = first_word(rest);
+        let Ok(verdict) = from_json(&format!("{word:?}")) else {
+            return invalid(
+                "`expect` takes `pass`, `void`, a rule such as `safety \"S21\"`, or the beginning \
+                 of a transcript line without its time, such as `s2 is leading`",
+            );
+        };
         self.expect = match verdict {
+            Verdict::Pass | Verdict::Void if !rule.is_empty() => {
+                return invalid(format_args!(
+                    "unexpected `{rule}` after `expect {word}`; \
+                     give it an `expect` line of its own, or begin a comment with `#`"
+                ));
+            }
             Verdict::Pass => Expect::Pass,
             Verdict::Void => Expect::Void,
             Verdict::Safety
@@ -268,6 +291,19 @@ impl Scenario {
             },
         };
         Ok(())
+    }
+}
+
+/// What a line sets, if a later line can override that.
+fn setting_of(line: &str) -> Option<String> {
+    let (verb, rest) = first_word(without_comment(line));
+    match verb {
+        "ensemble" | "seed" => Some(format!("`{verb}`")),
+        "faults" => Some("`faults end`".to_owned()),
+        "knob" => Some(format!("`knob {}`", rest.split_once('=')?.0.trim())),
+        "noise" => Some(format!("`noise {}`", first_word(rest).0)),
+        "expect" if ExpectedLine::read(0, rest).is_none() => Some("verdict".to_owned()),
+        _ => None,
     }
 }
 

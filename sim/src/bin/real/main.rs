@@ -42,6 +42,15 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
+    if scenario
+        .as_ref()
+        .is_some_and(|it| !it.expected_lines.is_empty())
+    {
+        let name = arguments.file.display();
+        eprintln!(
+            "warning: {name}: expected lines are not checked on real servers, only the rules"
+        );
+    }
     match run(&arguments, scenario.as_ref()) {
         Ok(verdict) => exit(verdict),
         Err(what) => {

@@ -54,6 +54,7 @@ pub(crate) fn run(options: &Options) -> ExitCode {
 }
 
 /// Reads the saved trace, or records the scenario or the seed. Fails if a file is unreadable.
+#[expect(clippy::print_stderr, reason = "standard output may be JSON")]
 fn load(options: &Options) -> Result<Option<Trace>, String> {
     if let Some(file) = &options.trace {
         let failed = |error: String| format!("cannot read {}: {error}", file.display());
@@ -64,8 +65,11 @@ fn load(options: &Options) -> Result<Option<Trace>, String> {
     let mutant = options.mutant.as_deref().unwrap_or_default();
     let trace = match &options.scenario {
         Some(file) => {
-            let scenario = sim::read_scenario(file)?;
+            let mut scenario = sim::read_scenario(file)?;
             sim::activate(mutant);
+            if let (_, Some(delay)) = sim::run_with_delay(&mut scenario) {
+                eprintln!("{delay}");
+            }
             sim::trace_scenario(&scenario, Tracing::Full).report.trace
         }
         None => diagrams::record(&options.selection.first(), mutant),

@@ -7,7 +7,7 @@ use crate::seeds::{Variation, cpu_ms, now, output_file, profile, seed};
 use crate::{exit, failure, internal_error, usage_error};
 use clap::Args;
 use serde_json::json;
-use sim::{Outcome, Profile, Scenario, Tracing, Verdict};
+use sim::{Delay, Outcome, Profile, Scenario, Tracing, Verdict};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -47,7 +47,7 @@ pub(crate) struct Play<'p> {
 #[expect(clippy::print_stderr, reason = "like the errors of invalid options")]
 pub(crate) fn play(play: &Play<'_>) -> ExitCode {
     match sim::read_scenario(play.file) {
-        Ok(scenario) => run_and_print(&scenario, play).map_or_else(internal_error, exit),
+        Ok(mut scenario) => run_and_print(&mut scenario, play).map_or_else(internal_error, exit),
         Err(error) => {
             eprintln!("error: {error}");
             ExitCode::from(2)
@@ -60,17 +60,17 @@ pub(crate) fn shrink(shrinking: &ShrinkOptions) -> ExitCode {
 }
 
 /// Runs a scenario, and prints its result and transcript.
-fn run_and_print(scenario: &Scenario, play: &Play<'_>) -> Result<Verdict, String> {
+fn run_and_print(scenario: &mut Scenario, play: &Play<'_>) -> Result<Verdict, String> {
     let name = play.file.display().to_string();
     let before = cpu_ms();
-    let mut outcome = sim::run_scenario(scenario);
+    let (mut outcome, delay) = sim::run_with_delay(scenario);
+    if outcome.surprise.is_some() && !outcome.has_unexpected_violation {
+        outcome.report.verdict = Verdict::Harness;
+    }
     let hash = outcome.report.trace_hash;
     if play.mode == Mode::Twice && sim::run_scenario(scenario).report.trace_hash != hash {
         outcome.report.verdict = Verdict::Nondeterminism;
         outcome.surprise = Some("two runs had different trace hashes".to_owned());
-    }
-    if outcome.surprise.is_some() && !outcome.report.failed() {
-        outcome.report.verdict = Verdict::Harness;
     }
     let mutant = play.mutant.map(|name| format!(" --mutant {name}"));
     let command = format!(
@@ -85,9 +85,9 @@ fn run_and_print(scenario: &Scenario, play: &Play<'_>) -> Result<Verdict, String
         last.clone_from(&command);
     }
     if play.is_json {
-        println!("{}", as_json(&name, &outcome, cpu_ms() - before));
+        println!("{}", as_json(&name, &outcome, delay, cpu_ms() - before));
     } else {
-        print_transcript(&name, &outcome);
+        print_transcript(&name, &outcome, delay);
     }
     if !play.views.is_empty() {
         let traced = sim::trace_scenario(scenario, Tracing::Full);
@@ -115,7 +115,7 @@ fn quoted(path: &str) -> String {
     format!("'{}'", path.replace('\'', r"'\''"))
 }
 
-fn print_transcript(name: &str, outcome: &Outcome) {
+fn print_transcript(name: &str, outcome: &Outcome, delay: Option<Delay>) {
     match (&outcome.surprise, outcome.report.void_reason) {
         (None, None) => println!("Passed: {name} ran as expected"),
         (None, Some(reason)) => {
@@ -123,9 +123,18 @@ fn print_transcript(name: &str, outcome: &Outcome) {
         }
         (Some(surprises), _) => {
             for surprise in surprises.lines() {
-                println!("FAILED: {name}: {surprise}");
+                match surprise.starts_with(' ') {
+                    true => println!("{surprise}"),
+                    false => println!("FAILED: {name}: {surprise}"),
+                }
             }
         }
+    }
+    if let Some(delay) = delay {
+        println!("{delay}");
+    }
+    if outcome.missing.is_some() {
+        println!("The whole transcript:");
     }
     for line in &outcome.transcript {
         println!("{line}");
@@ -133,7 +142,7 @@ fn print_transcript(name: &str, outcome: &Outcome) {
 }
 
 /// The object of a seed's run, with the scenario's own results.
-fn as_json(name: &str, outcome: &Outcome, cpu_ms: f64) -> String {
+fn as_json(name: &str, outcome: &Outcome, delay: Option<Delay>, cpu_ms: f64) -> String {
     let skipped = outcome.skipped.iter().map(|it| {
         let line = &it.line;
         json!({"line": line.number, "text": line.text, "why": it.why, "is_optional": line.is_optional})
@@ -141,6 +150,7 @@ fn as_json(name: &str, outcome: &Outcome, cpu_ms: f64) -> String {
     let more = json!({
         "scenario": name,
         "failure": outcome.surprise,
+        "delay": delay,
         "skipped": Vec::from_iter(skipped),
         "transcript": outcome.transcript,
     });

@@ -19,7 +19,8 @@ pub(crate) struct Options {
     mutant: Option<String>,
 }
 
-/// Only a violated rule fails. Other mechanisms change the timing, so an action may be skipped.
+/// Only a violated rule fails. Other mechanisms change the timing, so an action may be skipped,
+/// and an expected line may be missing.
 pub(crate) fn run(options: &Options) -> ExitCode {
     let scenarios = match read(&options.paths) {
         Ok(scenarios) => Arc::new(scenarios),
@@ -34,9 +35,9 @@ pub(crate) fn run(options: &Options) -> ExitCode {
         sim::run_scenario(&shared[usize::try_from(index).expect("it is an index")].1)
     };
     let outcomes = in_parallel(0..=last as u64, cores(), play);
-    let (mut failures, mut voids, mut skipping) = (Vec::new(), 0, 0);
+    let (mut failures, mut voids, mut skipping, mut missing) = (Vec::new(), 0, 0, 0);
     for ((file, _), (outcome, _)) in scenarios.iter().zip(outcomes) {
-        let (name, mut report) = (file.display(), outcome.report);
+        let (name, mut report) = (file.display(), outcome.report.clone());
         if report.failed() {
             println!("FAILED: {name}: {}", failure::rule(&report));
             report
@@ -50,15 +51,22 @@ pub(crate) fn run(options: &Options) -> ExitCode {
             println!("Void: {name} left the fault model: {reason}");
             voids += 1;
         }
-        if let Some(skipped) = outcome.skipped.iter().find(|it| !it.line.is_optional) {
+        if let Some(skipped) = outcome.required_skips().next() {
             let (line, why) = (skipped.line.number, &skipped.why);
             println!("Skipped: line {line} of {name}, because {why}");
             skipping += 1;
         }
+        if let Some(line) = outcome.missing {
+            println!(
+                "Missing: line {} of {name}, `expect {}`",
+                line.number, line.text
+            );
+            missing += 1;
+        }
     }
     println!(
         "Scenarios with the shipped mechanisms: {} ran, {} failed, {voids} void, \
-         {skipping} with a skipped action.",
+         {skipping} with a skipped action, {missing} without an expected line.",
         scenarios.len(),
         failures.len()
     );

@@ -14,6 +14,7 @@ use sim_script::fault::LoadKind;
 use sim_script::settings::Settings;
 
 const LOCKS_PER_TICK: u64 = 3;
+pub(super) const LOCK_PREFIX: &str = "/bystander";
 
 impl SimClient {
     /// The health check is not the bystander's job: it creates a persistent znode, which a full
@@ -37,7 +38,7 @@ impl SimClient {
         if !self.can_submit() || !self.is_idle() || !cx.oracles.load.has_begun() {
             return Ok(());
         }
-        let lock = format!("/bystander{}", self.next_ticket);
+        let lock = format!("{LOCK_PREFIX}{}", self.next_ticket);
         let holder = format!("{lock}/holder");
         for request in [
             create(lock.clone(), CreateMode::Container, None),

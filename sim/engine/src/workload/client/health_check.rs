@@ -27,7 +27,7 @@ pub(super) enum HealthCheck {
 pub(super) const HEALTH_CHECK_ROUNDS: u32 = 2;
 
 impl SimClient {
-    fn own_path(&self) -> String {
+    pub(super) fn own_path(&self) -> String {
         format!("/proof-{}", self.index)
     }
 

@@ -3,6 +3,7 @@
 //! kinds of event in the trace hash.
 
 use super::SimClient;
+use super::crowd::LOCK_PREFIX;
 use crate::host::Context;
 use client_core::{ClientError, ConnectionState, End, Loss, Output, Response, Ticket};
 use sim_core::internal::{Domain, Micros, Port, Side};
@@ -15,6 +16,7 @@ use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::bound::Bound;
 use sim_script::members::id;
+use sim_script::names::server_name;
 use sim_script::settings::Locality;
 use sim_trace::trace::Kind;
 use zk_types::{ErrorCode, RecordBody, Zxid};
@@ -109,6 +111,10 @@ impl SimClient {
                         zxid,
                         result: &result,
                     };
+                    if let Some(playback) = &mut cx.playback {
+                        let transcript = &mut cx.notes.transcript;
+                        playback.on_reply(transcript, now, (self.index, ticket), &result);
+                    }
                     self.watches.reply(&record)?;
                     if let Some(answers) = &mut self.answers {
                         answers.insert(ticket, result.clone());
@@ -144,6 +150,11 @@ impl SimClient {
                         let path = is_node_event.then(|| event.path.clone());
                         recorder.fired(self.node, path, event.zxid.map(|zxid| zxid.0), words);
                     });
+                    if is_node_event && cx.playback.is_some() && !self.is_internal(&event.path, cx)
+                    {
+                        let text = format!("sees {:?} {}", event.kind, event.path);
+                        cx.notes.transcript.add(now, &self.name(), text);
+                    }
                     if let Some(recipe) = &mut self.recipe {
                         for ticket in &watchers {
                             recipe.on_watch_event(*ticket, &event);
@@ -192,6 +203,11 @@ impl SimClient {
         self.set_timer(cx);
         self.open_tap()
             .map_or(Ok(()), |tap| self.check_next_ping(&taps[tap]))
+    }
+
+    /// Whether the znode is one of the simulator's own, whose requests no transcript shows either.
+    fn is_internal(&self, path: &str, cx: &Context<'_>) -> bool {
+        path == self.own_path() || cx.settings.crowd.is_some() && path.starts_with(LOCK_PREFIX)
     }
 
     /// Servers rely on three pings per timeout when they decide how long to hold a connection.
@@ -279,7 +295,8 @@ impl SimClient {
         let now = cx.queue.now();
         cx.trace_hash
             .push(now, 44, self.entity(), format!("{state:?}").as_bytes());
-        let text = describe_state(state).to_owned();
+        let text = describe_state(state, self.dialled);
+        cx.notes.transcript.on_session(self.session(), self.index);
         cx.notes.add_as(Kind::Session, now, self.name(), text);
         match state {
             ConnectionState::Connected => {
@@ -380,13 +397,14 @@ fn describe_loss(loss: Loss) -> &'static str {
     }
 }
 
-fn describe_state(state: ConnectionState) -> &'static str {
+fn describe_state(state: ConnectionState, server: usize) -> String {
+    let server = server_name(server);
     match state {
-        ConnectionState::Connecting => "is connecting",
-        ConnectionState::Connected => "is connected",
-        ConnectionState::ConnectedReadOnly => "is connected read-only",
-        ConnectionState::Over(End::Expired) => "has an expired session",
-        ConnectionState::Over(End::Closed) => "has closed its session",
-        ConnectionState::Over(_) => "was rejected",
+        ConnectionState::Connecting => "is connecting".into(),
+        ConnectionState::Connected => format!("is connected to {server}"),
+        ConnectionState::ConnectedReadOnly => format!("is connected read-only to {server}"),
+        ConnectionState::Over(End::Expired) => "has an expired session".into(),
+        ConnectionState::Over(End::Closed) => "has closed its session".into(),
+        ConnectionState::Over(_) => "was rejected".into(),
     }
 }
