@@ -156,3 +156,16 @@ fn a_run_that_is_recorded_is_the_same_run() {
     let again = sim::trace::Trace::from_bytes(&trace.to_bytes());
     assert_eq!(again.as_ref(), Ok(&*trace));
 }
+
+#[cfg(mutants)]
+#[test]
+fn a_history_file_that_is_listed_too_late_is_found_within_ten_seeds() {
+    let mut kills = sim::kills(
+        "history-listed-after-the-first-record",
+        (0..10).map(|seed| options(seed, Profile::Lite)),
+    );
+    assert_eq!(
+        kills.next().unwrap().rule,
+        Some(Rule::LossDetected.to_string())
+    );
+}

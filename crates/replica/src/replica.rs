@@ -291,7 +291,13 @@ impl Replica {
     /// Whether the log waits for space in this directory while other members may have some. A
     /// standalone server keeps serving reads, and resumes writes when there is space again.
     fn must_stop_without_space(&self, full: Directory) -> bool {
-        self.members.voters().count() > 1 && self.state.waits_for(full)
+        let (has_peers, is_stuck) = (
+            self.members.voters().count() > 1,
+            self.state.waits_for(full),
+        );
+        zk_types::mutant!("full-disk-always-stops", is_stuck = true);
+        zk_types::mutant!("full-disk-never-stops", is_stuck = false);
+        has_peers && is_stuck
     }
 
     fn notify(&mut self, notice: Notice) {

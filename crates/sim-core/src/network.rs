@@ -426,12 +426,16 @@ impl Network {
         let receiver = &open.ends[side.other().index()];
         let has_left = open.ends[side.index()].state == EndState::Closed;
         let direction = &mut open.directions[side.index()];
+        let blocked_at = direction.blocked_at.take();
         if direction.is_lost {
             self.drop_silently(conn, side);
             return;
         }
         if path.blocked > 0 || receiver.state == EndState::Waiting {
             direction.waiting = Waiting::Path;
+            if path.blocked > 0 && self.knobs.backs_off {
+                direction.blocked_at = blocked_at.or(Some(now));
+            }
             return;
         }
         if receiver.state != EndState::Open {
@@ -559,7 +563,8 @@ impl Network {
         let direction = &mut open.directions[side.index()];
         if direction.waiting == Waiting::Path {
             direction.waiting = Waiting::Event;
-            let due = self.now + direction.resumes_after(&self.knobs, &self.noise);
+            let due = direction.next_attempt(self.now)
+                + direction.resumes_after(&self.knobs, &self.noise);
             self.schedule_arrival(conn, side, due);
         }
     }

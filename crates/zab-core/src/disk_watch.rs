@@ -46,6 +46,12 @@ impl DiskWatch {
 
     /// Takes a sample. Returns whether the disk lags so far that delivery waits for it.
     pub(crate) fn holds_up_delivery(&mut self, store: &Store, now: Instant) -> bool {
+        zk_types::mutant!("busy-disk-counts-as-slow", {
+            if store.log_is_settled() {
+                self.commit_sampled_at = now;
+            }
+            return now.since(self.commit_sampled_at) > LAG_MIN;
+        });
         self.lags(store, now) && !store.may_deliver_ahead()
     }
 

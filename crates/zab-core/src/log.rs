@@ -176,6 +176,7 @@ impl Log {
             return;
         }
         let target = bytes_max - bytes_max / TRIM_DIVISOR;
+        zk_types::mutant!("window-trimmed-by-half", target = bytes_max / 2);
         let mut emptied = 0;
         for (_, batch) in &mut self.batches {
             let count = count_reaching(batch, self.bytes.saturating_sub(target));

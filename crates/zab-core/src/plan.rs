@@ -121,6 +121,7 @@ pub(crate) fn plan(
     // The leader lacks the learner's later records, so they were never committed. They must go,
     // because the leader's next record continues the hash chain at the common point.
     mutant!("diff-instead-of-trunc", return Plan::Diff);
+    mutant!("snap-instead-of-trunc", return Plan::Snap(common));
     Plan::Trunc(common)
 }
 

@@ -94,6 +94,8 @@ pub struct Links {
     is_changing: bool,
     /// Whether servers outside the members may learn: new servers join before they become members.
     admits_non_members: bool,
+    /// False only in the simulator.
+    reads_allowance: bool,
     member_lists: MemberLists,
     /// An older election link may have died silently, and is replaced before use.
     link_age_max: Duration,
@@ -145,6 +147,7 @@ impl Links {
             processes: Processes::new(nonces.next_u64(), settings.tick),
             is_changing: false,
             admits_non_members: settings.reconfigurable,
+            reads_allowance: true,
             member_lists: MemberLists::default(),
             link_age_max: settings.tick * 2,
             handshake_timeout: HANDSHAKE_TIMEOUT_MIN.max(settings.tick * settings.sync_limit / 2),

@@ -174,6 +174,10 @@ impl Restoration {
 
     /// Sets the size that the live tree may reach; see [`Tree::memory_bytes`].
     pub fn limit_memory(&mut self, tree_bytes_max: u64) {
+        zk_types::mutant!(
+            "restore-gets-half-the-room",
+            tree_bytes_max = tree_bytes_max / 2
+        );
         self.tree_bytes_max = tree_bytes_max;
     }
 
@@ -349,7 +353,9 @@ impl Restoration {
         };
         let source = self.source_of(path);
         if is_ephemeral(node) {
-            if source.is_some_and(|at| self.wanted_children(at) > 0) {
+            let is_parent = source.is_some_and(|at| self.wanted_children(at) > 0);
+            zk_types::mutant!("any-ephemeral-blocks-a-restore", is_parent = true);
+            if is_parent {
                 self.forecast.ephemeral_parent = Some(path.into());
             }
             self.pin_ancestors(live, path);

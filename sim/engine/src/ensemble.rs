@@ -17,11 +17,13 @@ use replica::Replica;
 use sim_core::internal::{Domain, Micros};
 use sim_oracles::checks::Oracles;
 use sim_oracles::reconfig::ReconfigOracle;
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_oracles::void::Void;
 use sim_script::fault::{Crash, CrashKind};
 use sim_script::names::server_name;
 use zab_core::Role;
+use zk_types::ErrorCode;
 use zk_types::Membership;
 
 #[derive(Clone)]
@@ -147,6 +149,10 @@ impl Ensemble {
             HostEvent::Timer if host.is_timer_current(cx.queue.now()) => host.on_timer(cx),
             HostEvent::Timer | HostEvent::Start => Ok(Step::Alive),
             HostEvent::Disk(lane) => host.on_disk_done(lane, cx),
+            HostEvent::Kerberos => {
+                host.wake(cx);
+                Ok(Step::Alive)
+            }
             HostEvent::Resume => {
                 host.resume(cx);
                 Ok(Step::Alive)
@@ -165,6 +171,47 @@ impl Ensemble {
         self.after_step(server, step, env)
     }
 
+    /// Asks a leader for these members, without a client.
+    pub(crate) fn reconfigure(
+        &mut self,
+        leader: usize,
+        next: &Membership,
+        env: &mut Environment,
+    ) -> Result<(), Violation> {
+        if self.hosts[leader].is_paused() {
+            env.miss("the leader was paused");
+            return Ok(());
+        }
+        let mut refusal = None;
+        self.step(leader, env, |host, cx| {
+            host.propose_members(&next.to_string(), |code| refusal = Some(code), cx)
+        })?;
+        let Some(code) = refusal else {
+            return Ok(());
+        };
+        env.miss(&format!("the leader refused it: {code}"));
+        // A scenario may ask for any ports.
+        if code == ErrorCode::BadArguments {
+            return Ok(());
+        }
+        self.oracles
+            .refusal_causes(leader, None, next)
+            .check(code, next)
+    }
+
+    /// Says where each of two servers that disagree got its state.
+    fn with_loaded_files(&self, mut violation: Violation) -> Violation {
+        for (server, host) in self.hosts.iter().enumerate() {
+            let name = server_name(server);
+            if let (Rule::StateDeterminism, Some(files)) = (violation.rule, &host.loaded_from)
+                && violation.who.contains(&name)
+            {
+                violation.seen += &format!("; {name} loaded its state from {files}");
+            }
+        }
+        violation
+    }
+
     fn after_step(
         &mut self,
         server: usize,
@@ -175,7 +222,9 @@ impl Ensemble {
         // A server that crashes in the middle of a step had no chance to close anything.
         let is_open = |conn| step == Step::Alive && host.is_reading(conn);
         self.oracles.check_unauthenticated(server, is_open)?;
-        self.hosts[server].check_step(context!(env, self))?;
+        let checked = self.hosts[server].check_step(context!(env, self));
+        checked.map_err(|violation| self.with_loaded_files(violation))?;
+        self.reconfigs.on_step(server, &self.oracles);
         if step == Step::Alive {
             self.oracles
                 .check_client_ports(server, env.queue.now(), &self.hosts)?;

@@ -65,6 +65,7 @@ impl Named for Event {
                     HostEvent::Run => 0,
                     HostEvent::Timer => 1,
                     HostEvent::Start => 2,
+                    HostEvent::Kerberos => 15,
                     HostEvent::Resume => 3,
                     HostEvent::Disk(lane) => 4 + number(lane),
                 };
@@ -96,6 +97,8 @@ pub(crate) enum HostEvent {
     Timer,
     /// The operation under way in a lane is done.
     Disk(usize),
+    /// A late answer of the Kerberos library is due.
+    Kerberos,
     Start,
     Resume,
 }

@@ -6,9 +6,11 @@
 mod admin;
 mod client_port;
 pub(crate) mod config;
+mod copies;
 mod disk_lanes;
 mod faults;
 mod files;
+mod full_disk;
 mod hooks;
 mod in_progress;
 mod inputs;
@@ -152,8 +154,11 @@ pub(crate) struct Host {
     paused_sockets: SortedMap<ConnNumber, Vec<SocketEvent>>,
     /// The memory limit that the operator has set in place of the run's own.
     pub(crate) raised_memory_limit: Option<u64>,
-    /// Tokens that the Kerberos library answers after this batch.
-    tokens: Vec<PeerKerberosToken>,
+    /// Tokens that the Kerberos library answers after the first batch from their time on.
+    tokens: Vec<(Micros, PeerKerberosToken)>,
+    loss_trials: copies::LossTrials,
+    /// Where the process got its state, if from files.
+    pub(crate) loaded_from: Option<String>,
     /// The full directory because of which the server asked to be stopped.
     out_of_space: Option<Directory>,
     /// Whether the server has asked to be stopped because of an unreadable snapshot.
@@ -227,6 +232,8 @@ impl Host {
             paused_sockets: SortedMap::default(),
             raised_memory_limit: None,
             tokens: Vec::new(),
+            loss_trials: copies::LossTrials::default(),
+            loaded_from: None,
             out_of_space: None,
             must_stop: false,
             is_batch_scheduled: false,
@@ -306,6 +313,7 @@ impl Host {
         self.process += 1;
         self.clock.boot = now;
         self.batches = 0;
+        self.loss_trials = copies::LossTrials::default();
         let key = (self.noise_key(), self.process);
         let benign = self.process << 8 | self.noise_key();
         self.config.seed = cx.noise.key(Domain::Server, key, benign);
@@ -402,6 +410,11 @@ impl Host {
             .check_verdict(self.index, &zab, is_whole, has_read_failed)?;
         replica.hooks().record_applied();
         replica.hooks().record_lease_steps();
+        if self.process % 2 == 1 && cx.settings.earlier_handshakes.contains(&(self.index + 1)) {
+            self.records.end();
+            replica.hooks().use_previous_handshake();
+        }
+        self.loaded_from = text::recovered_files(&replica, &self.disk);
         self.charged_work = replica.work();
         self.replica = Some(replica);
         cx.net.up(self.index, self.process);
@@ -557,7 +570,7 @@ impl Host {
     }
 
     /// Schedules a batch for the moment when the CPU is free.
-    fn wake(&mut self, cx: &mut Context<'_>) {
+    pub(crate) fn wake(&mut self, cx: &mut Context<'_>) {
         if !self.is_batch_scheduled && self.is_active() {
             self.is_batch_scheduled = true;
             let due = self.busy_until.max(cx.queue.now());

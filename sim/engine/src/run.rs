@@ -184,7 +184,7 @@ pub(crate) fn report(
     let verdict = void::verdict(world.ensemble.void, violation);
     let violation = violation.filter(|_| verdict.is_failure());
     let story = violation.map_or_else(Vec::new, |it| {
-        story::lines(options, &drawn, it, &world.env.notes)
+        story::lines(options, &drawn, it, &world.env.notes, world.env.queue.now())
     });
     let trace = world.take_trace(violation);
     let rules = Tally::take();

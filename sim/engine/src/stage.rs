@@ -374,7 +374,13 @@ impl Stage {
             Ok(value) => value,
             Err(violation) => {
                 let drawn = self.world.env.settings.describe();
-                let story = story::lines(&self.options, &drawn, &violation, &self.world.env.notes);
+                let story = story::lines(
+                    &self.options,
+                    &drawn,
+                    &violation,
+                    &self.world.env.notes,
+                    self.world.env.queue.now(),
+                );
                 panic!("\n{}", story.join("\n"))
             }
         }

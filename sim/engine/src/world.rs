@@ -7,6 +7,7 @@ pub mod checkpoint;
 mod director;
 mod edges;
 mod ending;
+mod final_reconfig;
 mod idle;
 mod in_progress;
 pub(crate) mod sampling;
@@ -163,15 +164,17 @@ impl World {
         let moves = &self.workload.misbehaving.moves;
         let is_healthy = self.recovery.is_some() || !self.env.settings.beyond;
 
-        self.ensemble.oracles.verdict(
-            &RunEnd {
-                taps: &self.env.taps,
-                clients: &self.workload.clients,
-                moves,
-                has_recovered: is_healthy,
-            },
-            &self.ensemble.hosts,
-        )
+        let end = RunEnd {
+            taps: &self.env.taps,
+            clients: &self.workload.clients,
+            moves,
+            has_recovered: is_healthy,
+        };
+        let verdict = self.ensemble.oracles.verdict(&end, &self.ensemble.hosts);
+        verdict.map_err(|violation| Violation {
+            is_found_afterwards: true,
+            ..violation
+        })
     }
 
     pub(crate) fn begin(&mut self) -> Result<(), Violation> {

@@ -304,6 +304,19 @@ impl Image {
         (last > self.base.0).then_some(last)
     }
 
+    /// The oldest segment file and the zxid before its records, if it ends before the oldest
+    /// snapshot. The manifest need not list it.
+    pub fn obsolete_segment(&self, disk: &impl DurableDisk) -> Option<(File, u64)> {
+        let all = Manifest {
+            floor_generation: 0,
+            ..self.manifest.clone()?
+        };
+        let mut files = segments(disk, &all, self.storage_id, 0);
+        let ((generation, first), (_, second)) = (files.next()?, files.next()?);
+        (second.previous.0 < self.oldest_snapshot()?)
+            .then(|| (segment(generation), first.previous.0))
+    }
+
     /// An obsolete file: a spare segment, or a snapshot older than the newest.
     pub fn obsolete_file(&self, disk: &impl DurableDisk) -> Option<File> {
         let snapshots = &self.manifest.as_ref()?.snapshots;

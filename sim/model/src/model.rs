@@ -37,7 +37,6 @@ pub mod code {
     pub(crate) const EPHEMERAL_ON_LOCAL_SESSION: i32 = -120;
     pub const AUTH_REQUIRED: i32 = -124;
     pub const QUOTA_EXCEEDED: i32 = -125;
-    pub const UNKNOWN_SESSION: i32 = -12;
     pub const THROTTLED: i32 = -127;
 }
 

@@ -20,6 +20,7 @@ pub const REJOINED: PeerMessage = PeerMessage::App { kind: Some(3) };
 pub enum PeerMessage {
     /// Version 6 or later.
     Handshake {
+        version: u16,
         incarnation: u64,
         is_callback: bool,
         has_moved: bool,
@@ -73,6 +74,7 @@ pub enum PeerMessage {
     Pong {
         round: u64,
     },
+    SnapAllowance,
     SnapWant,
     Readmitted,
     Sync {
@@ -179,10 +181,13 @@ fn read(payload: &[u8]) -> Result<PeerMessage, Malformed> {
 }
 
 fn handshake(bytes: &mut Bytes<'_>) -> Result<PeerMessage, Malformed> {
-    bytes.take(45)?;
+    bytes.take(4)?;
+    let version = u16::from_be_bytes([bytes.byte()?, bytes.byte()?]);
+    bytes.take(39)?;
     let former_address = u16::from_be_bytes([bytes.byte()?, bytes.byte()?]);
     bytes.take(former_address.into())?;
     Ok(PeerMessage::Handshake {
+        version,
         incarnation: bytes.number()?,
         is_callback: bytes.byte()? == 1,
         has_moved: bytes.byte()? == 1,
@@ -250,6 +255,7 @@ fn message(bytes: &mut Bytes<'_>) -> Result<PeerMessage, Malformed> {
         20 => PeerMessage::Heartbeat {
             timeout_ms: bytes.number()?,
         },
+        24 => PeerMessage::SnapAllowance,
         _ => PeerMessage::Other,
     })
 }

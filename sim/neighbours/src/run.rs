@@ -496,7 +496,7 @@ impl Run {
             faults: std::mem::take(&mut self.counters),
             rules: Tally::take(),
             story: violation.map_or_else(Vec::new, |it| {
-                story::lines(options, &drawn, it, &machines.notes)
+                story::lines(options, &drawn, it, &machines.notes, machines.now())
             }),
             drawn,
             trace: None,

@@ -11,12 +11,14 @@ mod links;
 mod migration;
 mod mistakes;
 mod operator;
+mod reconfig;
 mod scrubbing;
 mod snapshots;
 pub mod views;
 mod wholeness;
 
 use self::digests::Divergence;
+pub use self::digests::is_misapplied;
 pub use self::end::RunEnd;
 use self::migration::OldCommit;
 use self::scrubbing::Scrub;
@@ -31,7 +33,7 @@ use crate::load::Load;
 use crate::memory::DataLimits;
 use crate::observation::{Notice, Observation, Server};
 use crate::peer_auth::Unauthenticated;
-use crate::quorum_model::QuorumRule;
+use crate::quorum_model::{QuorumRule, Servers};
 use crate::quota_notices::QuotaNotices;
 use crate::replication::Peers;
 use crate::rule::Rule;
@@ -64,6 +66,10 @@ pub struct Oracles {
     snapshots_taken: Vec<SnapshotsTaken>,
     /// Whether each server has ever been short of space.
     was_out_of_space: Vec<bool>,
+    /// The servers whose memory the data has ever outgrown.
+    outgrown: Servers,
+    /// By server: its last step, if it was leading.
+    leader_steps: Vec<Option<reconfig::LeaderStep>>,
     votes: Votes,
     divergence: Divergence,
     scrubs: Vec<Scrub>,
@@ -104,6 +110,8 @@ impl Oracles {
             expired_epochs: SortedSet::new(),
             snapshots_taken: vec![SnapshotsTaken::default(); servers],
             was_out_of_space: vec![false; servers],
+            outgrown: 0,
+            leader_steps: vec![None; servers],
             votes: Votes::new(servers),
             divergence: Divergence::new(settings),
             scrubs: vec![Scrub::default(); servers],
@@ -248,6 +256,16 @@ impl Oracles {
         self.durability
             .check_recovery(server, host.disk(), &observed.zab, findings)?;
         self.import_old_history();
+        // All servers may stop between a commit and applying it. A recovery is then the first.
+        let (known, committed) = (self.ledger.last(), Zxid(self.durability.last_committed()));
+        if known < observed.applied && observed.applied <= committed {
+            let now = *self.starts[server].last().expect("the server has started");
+            for record in host.disk().records(observed.zab.me) {
+                if known < record.zxid && record.zxid <= observed.applied {
+                    self.ledger.applied(server, now, &record)?;
+                }
+            }
+        }
         self.ledger.on_state_loaded(server, observed.applied)
     }
 
@@ -277,6 +295,7 @@ impl Oracles {
         self.load.on_step(now);
         self.note_free_space(server, host.disk());
         let outcome = self.check_server_state(server, now, host, applied);
+        self.note_leader_step(server);
         self.end_link_step(server, order);
         outcome.map_err(|violation| self.with_roles(violation))
     }
@@ -376,6 +395,8 @@ impl Oracles {
             .check_window(&observed.zab, snapshot_bytes)?;
         let newest = observed.newest_snapshot.map(|id| id.zxid);
         let links = self.links[server].as_mut().expect("the server has started");
+        links.check_offers(&observed.zab, &self.ledger, self.outgrown)?;
+        links.check_trimming(&observed.zab, &self.ledger)?;
         links.check_queue(&observed.zab, newest, &self.durability.quorums)?;
         if matches!(role, Role::Leading { .. }) && links.is_step_complete() {
             self.quota_notices.on_leader_step(&observed);

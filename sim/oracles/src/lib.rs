@@ -24,7 +24,7 @@ mod links;
 pub mod liveness;
 pub mod load;
 pub mod log_matching;
-mod memory;
+pub mod memory;
 pub mod observation;
 pub mod peer_auth;
 pub mod quorum_model;

@@ -5,7 +5,10 @@
 //! than the decision to send them, so a closed link stays in the model until then. An *impostor* is
 //! a test client that poses as a server.
 
+mod catch_up;
+mod disk_wait;
 mod flow_control;
+mod illegal;
 mod link;
 mod processes;
 mod progress;
@@ -13,6 +16,7 @@ mod quorums;
 mod stability;
 mod timeouts;
 
+use self::disk_wait::DiskWait;
 use self::flow_control::Dials;
 use self::link::{ClosedBy, Link};
 use self::processes::Processes;
@@ -27,7 +31,10 @@ use sim_model::peer_frames::PeerMessage;
 use sim_script::names::server_name;
 use zab_core::io::Note;
 use zab_core::{Phase, Role, Summary};
-use zk_types::{Instant, ServerId, Standing};
+use zk_types::{Instant, ServerId, Standing, Zxid};
+
+/// The first version of the handshake whose sender reads SNAPALLOWANCE.
+const ALLOWANCE_VERSION: u16 = 10;
 
 /// The links of one process. All times are on its clock.
 #[derive(Clone)]
@@ -65,8 +72,9 @@ pub(crate) struct Links {
     has_failed_term: bool,
     stall: Option<Stall>,
     pub(crate) has_withdrawn: bool,
-    /// Since when disk writes have been pending without a break.
-    writing_since: Option<Micros>,
+    disk_wait: DiskWait,
+    /// The record before those in memory after the previous step, during broadcast.
+    window_start: Option<Zxid>,
     /// The log that the server may keep in memory for learners; 0 until it has one in this role.
     pinned_bytes_max: usize,
     /// The last record, the commit point and the voter state after the previous step.
@@ -88,6 +96,10 @@ struct StepEvents {
     /// Whether the server reported a reason to close links that another rule verifies.
     has_reported_cause: bool,
     was_readmitted: bool,
+    /// The learners that were not ready for a reconfiguration until a message of this step.
+    unready: Servers,
+    /// The learners that were offered a snapshot, with their last record of each epoch.
+    snapshot_offers: Vec<(usize, Vec<u64>)>,
 }
 
 impl Links {
@@ -114,7 +126,8 @@ impl Links {
             has_failed_term: false,
             stall: None,
             has_withdrawn: false,
-            writing_since: None,
+            disk_wait: DiskWait::default(),
+            window_start: None,
             pinned_bytes_max: 0,
             last: 0,
             committed: 0,
@@ -159,8 +172,12 @@ impl Links {
         if timeout.is_some_and(|timeout| self.now - link.message_at > timeout) {
             link.resumed_at = self.now;
         }
+        if !link.is_ready(self.now, self.limits.tick) {
+            self.step.unready |= bit(peer);
+        }
         let messages = link.read(bytes, self.now);
         for message in &messages {
+            link.flaw = link.flaw.take().or_else(|| link.flaw_of(message));
             if let PeerMessage::FollowerInfo { .. } = message {
                 self.informed |= bit(peer);
                 link.last_before_info = self.last;
@@ -192,7 +209,24 @@ impl Links {
         let link = &self.links[index];
         match message {
             PeerMessage::Proposal { .. } => self.check_backlog(link)?,
-            PeerMessage::Snap { .. } => self.check_transfers(link, quorums)?,
+            PeerMessage::Snap { .. } => {
+                self.check_transfers(link, quorums)?;
+                self.step
+                    .snapshot_offers
+                    .push((peer, link.epoch_ends.clone()));
+            }
+            PeerMessage::SnapAllowance => {
+                self.require(
+                    Rule::KnownMessages,
+                    link.version >= ALLOWANCE_VERSION,
+                    || {
+                        let (name, version) = (link.name(), link.version);
+                        format!(
+                            "sends SNAPALLOWANCE to {name}, whose handshake has version {version}"
+                        )
+                    },
+                )?;
+            }
             PeerMessage::Readmitted => self.check_readmission(link, quorums)?,
             PeerMessage::SyncDone { serial } => self.check_sync(link, *serial, quorums)?,
             _ => {}
@@ -285,8 +319,9 @@ impl Links {
                 self.step.has_reported_cause = true;
             }
             Notice::Protocol(Note::IllegalMessage { from, what }) => {
+                let why = self.why_illegal(*from, what, zab);
                 return self
-                    .check_complaint(&format!("receives an illegal {what} from s{}", from.0));
+                    .check_complaint(&format!("receives an illegal {what} from s{from}: {why}"));
             }
             Notice::Protocol(Note::Contradiction { with }) => {
                 return self.check_complaint(&format!(
@@ -343,7 +378,8 @@ impl Links {
         }
         self.last = zab.last.0;
         (self.committed, self.standing) = (zab.committed.0, Some(zab.standing));
-        self.writing_since = (!zab.settled).then(|| self.writing_since.unwrap_or(self.now));
+        self.disk_wait
+            .on_step(self.now, zab.durable, (!zab.settled).then_some(zab.last));
         Ok(())
     }
 

@@ -14,7 +14,7 @@ use sim_script::settings::Settings;
 /// transaction.
 const REACHABLE_BYTES: usize = 64 << 20;
 const SMALL_GROWTH_MAX: usize = 4 << 10;
-const NODE_BYTES: usize = 192;
+pub const NODE_BYTES: usize = 192;
 const ACL_BYTES: usize = 256;
 const ACL_ENTRY_BYTES: usize = 128;
 const SESSION_BYTES: usize = 128;

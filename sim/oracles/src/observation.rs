@@ -86,6 +86,8 @@ pub struct Limits {
     pub link_window_bytes: usize,
     /// The limit on recent log records kept in memory.
     pub window_bytes: usize,
+    /// A memory limit can lower that limit to this.
+    pub window_bytes_min: usize,
     /// The highest zxid counter of an epoch.
     pub counter_max: u32,
     pub has_observer_masters: bool,

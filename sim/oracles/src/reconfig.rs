@@ -1,12 +1,14 @@
-//! Checks that the membership changes only as a valid `reconfig` request has asked.
+//! Checks that the membership changes only as a valid `reconfig` request has asked, and that such
+//! a request is refused only for a true cause.
 
+use crate::checks::Oracles;
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_model::collections::SortedSet;
 use sim_script::members::listed;
 use sim_script::names::zxid_name;
 use sim_script::settings::Settings;
-use zk_types::Membership;
+use zk_types::{ErrorCode, Membership};
 
 /// The version that clients see for the members of the config files.
 pub const FIRST_VERSION: u64 = 1 << 32;
@@ -30,6 +32,45 @@ struct ValidRequest {
     next: Membership,
     /// Whether a leader may still propose this request.
     is_open: bool,
+    /// What has stood against it at any leader; `None` once it is answered.
+    causes: Option<Causes>,
+}
+
+/// What may make a leader refuse a valid request.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Causes {
+    pub(crate) is_stale: bool,
+    pub(crate) is_changing: bool,
+    pub(crate) lacks_quorum: bool,
+}
+
+impl Causes {
+    /// Checks the code with which a request for `next` was refused.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "no other code is ever true")]
+    pub fn check(self, code: ErrorCode, next: &Membership) -> Result<(), Violation> {
+        let (is_true, although) = match code {
+            ErrorCode::BadVersion => (self.is_stale, "it named the current version"),
+            ErrorCode::ReconfigInProgress => (self.is_changing, "no other change was pending"),
+            ErrorCode::NewConfigNoQuorum => (self.lacks_quorum, "a quorum of its voters was ready"),
+            ErrorCode::SessionExpired
+            | ErrorCode::SessionMoved
+            | ErrorCode::ThrottledOp
+            | ErrorCode::NotReadOnly => {
+                Rule::ValidReconfig.excused("because the request failed before it was validated");
+                return Ok(());
+            }
+            _ => (false, "it is valid"),
+        };
+        Rule::ValidReconfig.checked();
+        if is_true {
+            return Ok(());
+        }
+        let seen = format!(
+            "a request for {} was refused with {code:?}, although {although}",
+            one_line(next)
+        );
+        Err(Rule::ValidReconfig.violated(seen))
+    }
 }
 
 /// The number of a valid request.
@@ -44,6 +85,7 @@ impl ReconfigOracle {
             base,
             next,
             is_open,
+            causes: Some(Causes::default()),
         });
         RequestId(self.requests.len() - 1)
     }
@@ -54,15 +96,41 @@ impl ReconfigOracle {
             base: 0,
             next: members,
             is_open: false,
+            causes: None,
         });
     }
 
-    pub fn rejected(&mut self, RequestId(index): RequestId) {
-        self.requests[index].is_open = false;
+    /// Any step of a leader may be the one that validates a request.
+    pub fn on_step(&mut self, server: usize, oracles: &Oracles) {
+        for request in &mut self.requests {
+            if let Some(causes) = &mut request.causes {
+                let now = oracles.refusal_causes(server, Some(request.base), &request.next);
+                causes.is_stale |= now.is_stale;
+                causes.is_changing |= now.is_changing;
+                causes.lacks_quorum |= now.lacks_quorum;
+            }
+        }
+    }
+
+    /// `expected` is a code that the request must get if nothing else stands against it.
+    pub fn rejected(
+        &mut self,
+        RequestId(index): RequestId,
+        code: ErrorCode,
+        expected: Option<ErrorCode>,
+    ) -> Result<(), Violation> {
+        let request = &mut self.requests[index];
+        request.is_open = false;
+        let causes = request.causes.take().expect("a request is answered once");
+        if expected == Some(code) {
+            return Ok(());
+        }
+        causes.check(code, &request.next)
     }
 
     /// A request has succeeded, with these members in its reply.
     pub fn accepted(&mut self, RequestId(index): RequestId, reply: &str) -> Result<(), Violation> {
+        self.requests[index].causes = None;
         let ValidRequest { base, next, .. } = &self.requests[index];
         Rule::ConditionalReconfig.checked();
         if !self.replaced.insert(*base) {
@@ -125,6 +193,15 @@ impl ReconfigOracle {
             }
         }
         Ok(())
+    }
+}
+
+/// The code with which these servers refuse every reconfiguration, if they do.
+pub fn standing_refusal(settings: &Settings) -> Option<ErrorCode> {
+    match (settings.reconfigures, settings.servers) {
+        (false, _) => Some(ErrorCode::ReconfigDisabled),
+        (true, 1) => Some(ErrorCode::Unimplemented),
+        (true, _) => None,
     }
 }
 

@@ -275,6 +275,7 @@ impl Peers {
             | PeerMessage::SyncDone { .. }
             | PeerMessage::App { .. }
             | PeerMessage::Handshake { .. }
+            | PeerMessage::SnapAllowance
             | PeerMessage::Other => Ok(()),
         }
     }

@@ -10,7 +10,7 @@ use crate::memory::DataLimits;
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_model::acl::{Acl, Caller, perms};
-use sim_model::model::code::{SESSION_EXPIRED, SESSION_MOVED, THROTTLED, UNKNOWN_SESSION};
+use sim_model::model::code::{SESSION_EXPIRED, SESSION_MOVED, THROTTLED};
 use sim_model::model::{Answer, Effect, Impossible, Model, Node, QUOTAS, Writer, split};
 use sim_model::txn;
 use sim_model::txn::{Change, Entry};
@@ -52,7 +52,7 @@ pub struct Timeline {
 }
 
 /// Errors that do not depend on the tree.
-pub(crate) const REFUSALS: [i32; 4] = [SESSION_EXPIRED, SESSION_MOVED, THROTTLED, UNKNOWN_SESSION];
+pub(crate) const REFUSALS: [i32; 3] = [SESSION_EXPIRED, SESSION_MOVED, THROTTLED];
 
 pub(crate) const QUOTA_CHANGING: &str =
     "because a quota had just changed; all but the quota was checked";

@@ -18,6 +18,8 @@ pub struct Violation {
     pub roles: Vec<&'static str>,
     /// The transactions concerned.
     pub zxids: Vec<u64>,
+    /// Whether the check of the whole history has found it, so that the last step is not at fault.
+    pub is_found_afterwards: bool,
 }
 
 impl Violation {

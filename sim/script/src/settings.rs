@@ -158,6 +158,13 @@ pub struct Settings {
     pub targets: Vec<crate::fault::InProgress>,
     /// Whether further faults strike at the edges of the steps of replication.
     pub strikes_edges: bool,
+    /// The IDs of the servers that begin with the previous version of the handshake. Each restart
+    /// upgrades or downgrades them.
+    pub earlier_handshakes: Vec<usize>,
+    /// The longest time that the Kerberos library takes for a peer's token while the faults last.
+    pub kerberos_delay: Micros,
+    /// Whether the healed ensemble must commit a reconfiguration that makes all servers voters.
+    pub ends_with_reconfig: bool,
     /// Mean time between two faults, or two groups of faults.
     pub fault_interval: Micros,
     /// Mean time between two operations of a client.

@@ -98,6 +98,10 @@ pub(super) fn validated_members(
     let has_quorum = has_synced_quorum((ensemble.members, &next), ensemble.me, ensemble.learners);
     mutant!("reconfig-without-a-quorum", has_quorum = true);
     if !has_quorum {
+        mutant!(
+            "unready-voters-count-as-a-change",
+            return Err(ErrorCode::ReconfigInProgress)
+        );
         return Err(ErrorCode::NewConfigNoQuorum);
     }
     Ok(next)

@@ -116,6 +116,11 @@ impl Hooks<'_> {
         self.0.state.misapply_next_write(mtime);
     }
 
+    /// Makes the server negotiate with its peers as the previous version of the handshake does.
+    pub fn use_previous_handshake(self) {
+        self.0.links.use_previous_handshake();
+    }
+
     /// Whether recovery found the files whole, or their replacement has begun.
     pub fn is_whole(self) -> bool {
         self.0.state.store().wal().defect().is_none()

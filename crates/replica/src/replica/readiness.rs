@@ -17,10 +17,12 @@ impl Replica {
             .sender(self.config.me)
             .expect("a reconfiguration has a sender");
         let round = self.zab.next_ping_round();
+        let timeout = self.config.tick;
+        mutant!("reconfig-gives-up-early", timeout = timeout / 100);
         let check = ReadinessCheck {
             members,
             round,
-            deadline: self.now + self.config.tick,
+            deadline: self.now + timeout,
             via: self.routes.next_hop(from),
             request,
             later: Vec::new(),

@@ -57,6 +57,13 @@ impl State {
             &mut loader,
         )?;
         let replicated = loader.take_state();
+        zk_types::mutant!(
+            "start-forgets-the-sessions",
+            replicated = replicated.map(|mut it| {
+                it.sessions = session::Sessions::new();
+                it
+            })
+        );
         let replicated = replicated.unwrap_or_else(|| initial_state(&parts.tree, parts.root_age));
         assert_eq!(
             store.applied(),

@@ -1,11 +1,11 @@
 //! Corruption and loss of data on a simulated disk. A promise is the stored `acceptedEpoch`, and a
 //! `key` is a seed.
 
-use super::{FAULT_STREAM, SECTOR, SimDisk};
+use super::{FAULT_STREAM, SECTOR, SimDisk, Survival};
 use crate::rng::Rng;
 use std::cmp::Reverse;
 use wal::{Directory, File, Recovered, Repair, Unread, Wal, WalConfig};
-use zk_types::{ServerId, Zxid};
+use zk_types::{Record, ServerId, Zxid};
 
 /// How many places are tried for a corruption that recovery can detect.
 const CORRUPTION_ATTEMPTS: u32 = 8;
@@ -61,10 +61,28 @@ impl SimDisk {
         Some((last.unwrap_or(found.committed), wal.defect().is_none()))
     }
 
+    /// Whether a server with peers would start as whole after a power cut that also took this
+    /// metadata file.
+    pub fn overlooks_loss_of(&self, name: &str) -> bool {
+        let (mut copy, file) = (self.clone(), metadata_file(name));
+        copy.power_lost(&[], Survival::Lost, &mut Rng::new(0, 0, 0));
+        let has_file = copy.durable.contains_key(&file);
+        copy.lose(&file);
+        has_file && copy.recovered().is_some_and(|(_, is_whole)| is_whole)
+    }
+
     /// Whether a server with peers would start from this disk, and not be whole.
     pub fn has_defect(&self, me: ServerId) -> bool {
         let recovered = self.clone().recover(me);
         recovered.is_some_and(|(wal, _)| wal.defect().is_some())
+    }
+
+    /// The records after the snapshot that a server would start from.
+    pub fn records(&self, me: ServerId) -> Vec<Record> {
+        let mut copy = self.clone();
+        copy.stop_faults();
+        copy.recover(me)
+            .map_or_else(Vec::new, |(_, found)| found.records)
     }
 
     fn recover(mut self, me: ServerId) -> Option<(Wal, Recovered)> {

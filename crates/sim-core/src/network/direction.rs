@@ -8,6 +8,10 @@ use crate::clock::Micros;
 use crate::noise::{Domain, Key, Noise};
 use std::collections::VecDeque;
 
+/// The bounds of Linux's retransmission timeout, which doubles with each attempt.
+const RETRANSMISSION_MIN: Micros = 200_000;
+const RETRANSMISSION_MAX: Micros = 120_000_000;
+
 /// Bytes that one end has sent and the other end has not received.
 #[derive(Clone, Debug)]
 pub(super) struct Direction {
@@ -18,6 +22,8 @@ pub(super) struct Direction {
     pub(super) ending: Option<Micros>,
     /// What delivery is waiting for.
     pub(super) waiting: Waiting,
+    /// With [`NetKnobs::backs_off`]: when the oldest bytes first met a blocked path.
+    pub(super) blocked_at: Option<Micros>,
     /// A cut that happens after this many more bytes.
     pub(super) cut_after: Option<(usize, Cut)>,
     /// Whether all bytes are dropped silently.
@@ -60,6 +66,7 @@ impl Direction {
             last_due: 0,
             ending: None,
             waiting: Waiting::Nothing,
+            blocked_at: None,
             cut_after: None,
             is_lost: false,
             has_swallowed: false,
@@ -158,6 +165,16 @@ impl Direction {
     pub(super) fn empty(&mut self) {
         self.queue.clear();
         self.bytes = 0;
+    }
+
+    /// When the sender next tries bytes that have met a blocked path, or else `now`.
+    pub(super) fn next_attempt(&self, now: Micros) -> Micros {
+        let (mut attempt, mut timeout) = (self.blocked_at.unwrap_or(now), RETRANSMISSION_MIN);
+        while attempt < now {
+            attempt += timeout;
+            timeout = RETRANSMISSION_MAX.min(2 * timeout);
+        }
+        attempt
     }
 
     /// How long delivery pauses after a partition heals.

@@ -41,6 +41,13 @@ impl Network {
         self.paths[index].blocked += 1;
     }
 
+    /// When the last bytes that have met a blocked path will be sent again, if any wait for that.
+    pub fn last_retransmission(&self) -> Option<Micros> {
+        let directions = self.conns.iter().flatten().flat_map(|it| &it.directions);
+        let waiting = directions.filter(|it| it.blocked_at.is_some());
+        waiting.map(|it| it.next_attempt(self.now)).max()
+    }
+
     /// Removes one block from a path. After the last one, the waiting bytes are delivered.
     pub fn unblock(&mut self, from: Node, to: Node, port: Port) {
         let index = path_index(from, to, port);

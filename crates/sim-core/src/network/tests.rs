@@ -22,6 +22,7 @@ fn knobs() -> NetKnobs {
         latency_model: LatencyModel::Uniform,
         is_mixed: false,
         backlog: 128,
+        backs_off: false,
     }
 }
 

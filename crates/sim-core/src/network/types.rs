@@ -176,6 +176,9 @@ pub struct NetKnobs {
     pub is_mixed: bool,
     /// The size of a port's accept backlog.
     pub backlog: u32,
+    /// Whether a healed path carries nothing until TCP's next retransmission.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub backs_off: bool,
 }
 
 impl NetKnobs {
@@ -203,6 +206,7 @@ impl Default for NetKnobs {
             latency_model: LatencyModel::Uniform,
             is_mixed: false,
             backlog: 128,
+            backs_off: false,
         }
     }
 }

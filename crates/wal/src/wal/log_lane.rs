@@ -286,6 +286,12 @@ impl Wal {
         self.history_sequence += 1;
         let ops = history::write(self.storage_id, self.history_sequence, payload);
         self.issue_log(ops, InFlight::History(ticket));
+        mutant!(
+            "history-listed-after-the-first-record",
+            if self.history.tail().zxid == Zxid::ZERO {
+                return Issued::Yes;
+            }
+        );
         // The manifest lists the file before any later record is written. Otherwise:
         // 1. A record is acknowledged, and the server stops before its next manifest.
         // 2. The file is lost, and recovery takes the log for one from a release without the file.

@@ -156,7 +156,7 @@ impl Follower {
             epoch: Epoch(0),
             acked: Zxid::ZERO,
             late_chunks: 0,
-            allowance: ALLOWANCE_MIN,
+            allowance: zk_types::mutant!("allowance-assumed", ALLOWANCE_MIN, 8),
             leader_history: History::default(),
             readmission: Readmission::None,
             syncs: VecDeque::new(),

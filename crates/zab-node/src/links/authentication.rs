@@ -170,6 +170,10 @@ impl Authentication {
     pub(super) fn next_answered(&mut self) -> Option<(LinkId, Received<'static>)> {
         while let Some((link, answer)) = self.answers.pop_front() {
             // The link may have gone in the meantime.
+            zk_types::mutant!(
+                "kerberos-answer-needs-its-link",
+                assert!(self.open.contains_key(&link))
+            );
             if let Some(exchange) = self.open.get_mut(&link) {
                 let mut hosts = self.hosts.values().flatten();
                 let is_host = |host: &str| hosts.any(|known| known.eq_ignore_ascii_case(host));

@@ -31,6 +31,12 @@ pub struct AddressBook {
 }
 
 impl Links {
+    /// For simulators. Not a stable API.
+    #[doc(hidden)]
+    pub fn use_previous_handshake(&mut self) {
+        self.reads_allowance = false;
+    }
+
     /// Sends the handshake on a link that this server dialled.
     pub(super) fn send_handshake(&mut self, now: Instant, id: LinkId) {
         let Some(link) = self.links.get_mut(&id) else {
@@ -103,7 +109,7 @@ impl Links {
         handshake.members_version = Some(self.newest.version());
         handshake.reads_heartbeats = true;
         handshake.reads_batches = true;
-        handshake.reads_allowance = true;
+        handshake.reads_allowance = self.reads_allowance;
         handshake.history = self.history_bytes();
         handshake.former_address = self.addresses.former.get(&recipient).cloned();
         handshake
@@ -220,7 +226,9 @@ impl Links {
             peer: server,
             handshake: stated,
         }));
-        if handshake.reads_allowance {
+        let reads_allowance = self.reads_allowance && handshake.reads_allowance;
+        zk_types::mutant!("allowance-sent-to-every-peer", reads_allowance = true);
+        if reads_allowance {
             let input = ZabInput::LearnerReadsAllowance { link: protocol };
             self.effects.push_back(Effect::Zab(input));
         }

@@ -15,13 +15,16 @@ use wal::{DiskOp, DiskTask, File};
 
 /// The number of lanes: the log's, and a background lane for each directory.
 pub(crate) const LANES: usize = 3;
-const LOG_LANE: usize = 0;
+pub(super) const LOG_LANE: usize = 0;
 
 /// The interval at which an operation that lacks space is retried.
 const SPACE_RETRY: Micros = 250_000;
 
 /// After this many retries, an idle server must have deleted its obsolete files.
 const IDLE_TRIES_MAX: u32 = 8;
+
+/// After this many, it must have decided whether to stop.
+const STOP_TRIES_MAX: u32 = 3;
 
 /// A special file prefix for planned crashes. It matches the log segments that a truncation
 /// removes.
@@ -124,6 +127,7 @@ impl Host {
         };
         if lane == LOG_LANE {
             self.check_written_files(&task)?;
+            self.check_losses(&task.op, cx)?;
         }
         if task.is_verdict() {
             self.last_verdict = cx.queue.now();
@@ -235,6 +239,9 @@ impl Host {
         let is_stuck = running.failure.is_some() && running.idle_tries >= IDLE_TRIES_MAX;
         if is_stuck && has_limit && lane != LOG_LANE {
             cx.oracles.check_full_disk(self.index, &self.disk)?;
+        }
+        if running.failure.is_some() && running.idle_tries >= STOP_TRIES_MAX && lane == LOG_LANE {
+            self.check_wait_for_space()?;
         }
         self.lanes[lane].running = Some(running);
         let event = Event::Host(self.index, self.process, HostEvent::Disk(lane));

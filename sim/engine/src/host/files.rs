@@ -126,6 +126,28 @@ impl Host {
         self.members != before
     }
 
+    /// Checks an idle server. After the loss of its disk, only this file would keep it from
+    /// bootstrapping a second ensemble.
+    pub(crate) fn check_member_file(&self) -> Result<(), Violation> {
+        let committed = self.replica().expect("all servers run").members();
+        if committed.version() == 0 || !self.files.deployment.is_writable {
+            return Ok(());
+        }
+        // A removed server keeps its own line.
+        let counts = |id: &ServerId| *id != self.config.me || committed.get(*id).is_some();
+        let voters = |list: &Membership| {
+            let ids = list.voters().map(|(id, _)| id).filter(counts);
+            Vec::from_iter(ids.map(|id| format!("s{id}"))).join(" ")
+        };
+        let (listed, expected) = (voters(&self.members), voters(committed));
+        Rule::MemberFile.checked();
+        if listed == expected {
+            return Ok(());
+        }
+        let what = format!("has the voters [{listed}] in its config file; expected [{expected}]");
+        Err(Rule::MemberFile.violated_by(self.index, &what))
+    }
+
     pub(crate) fn own_line(&self) -> Option<Member> {
         self.members.get(self.config.me).cloned()
     }

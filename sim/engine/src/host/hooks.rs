@@ -4,7 +4,7 @@
 use super::{Context, Host, Step, catch_panic};
 use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
-use zk_types::ServerId;
+use zk_types::{ErrorCode, ServerId};
 
 impl Host {
     /// Runs the assertions that are too costly for production, after a batch.
@@ -36,25 +36,23 @@ impl Host {
         self.schedule_next_step(step, cx)
     }
 
-    /// Asks a leader to reconfigure to this member list, and tells `on_refusal` why it does not.
+    /// Asks an active leader to reconfigure to this member list, and tells `on_refusal` why it
+    /// does not.
     pub(crate) fn propose_members(
         &mut self,
         lines: &str,
-        on_refusal: impl FnOnce(String),
+        on_refusal: impl FnOnce(ErrorCode),
         cx: &mut Context<'_>,
     ) -> Result<Step, Violation> {
         let now = cx.queue.now();
         let (local, wall) = (self.clock.local(now), self.clock.wall(now));
-        let Some(replica) = self.replica.as_mut().filter(|_| self.paused_at.is_none()) else {
-            on_refusal("the leader was paused".to_owned());
-            return Ok(Step::Alive);
-        };
+        let replica = self.replica.as_mut().expect("a leader runs");
         self.records.end();
         let propose = || replica.hooks().suggest_members(local, wall, lines);
         if let Err(code) = catch_panic(self.index, propose)? {
             let text = format!("refuses other members: {code}");
             cx.notes.add(now, server_name(self.index), text);
-            on_refusal(format!("the leader refused it: {code}"));
+            on_refusal(code);
         }
         let step = self.end_batch(cx)?;
         self.schedule_next_step(step, cx)

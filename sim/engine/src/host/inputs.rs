@@ -234,7 +234,7 @@ impl Host {
             self.check_memory(cx)?;
             self.check_invariants()?;
             cx.oracles.on_batch_end(self.index, cx.queue.now());
-            self.answer_kerberos_tokens();
+            self.answer_kerberos_tokens(cx.queue.now());
             self.set_timer(cx);
             if !self.inbox.is_empty() {
                 self.wake(cx);

@@ -18,6 +18,9 @@ pub(super) fn limits(settings: &replica::Settings) -> Limits {
     let config = &settings.config;
     let micros = |time: Duration| Micros::try_from(time.as_micros()).expect("a short time");
     let sync_timeout = micros(config.tick * config.sync_limit);
+    let log_share = settings.memory_limit.map_or(usize::MAX, |limit| {
+        usize::try_from(limit.max(64 << 20) / 24).unwrap_or(usize::MAX)
+    });
     Limits {
         tick: micros(config.tick),
         init_timeout: micros(config.tick * config.init_limit),
@@ -27,13 +30,8 @@ pub(super) fn limits(settings: &replica::Settings) -> Limits {
             .map(micros)
             .filter(|timeout| (1_000..sync_timeout).contains(timeout)),
         backlog_bytes: config.backlog_bytes_max,
-        backlog_bytes_min: match settings.memory_limit {
-            Some(limit) => {
-                let share = usize::try_from(limit.max(64 << 20) / 24).unwrap_or(usize::MAX);
-                config.backlog_bytes_max.min(share)
-            }
-            None => config.backlog_bytes_max,
-        },
+        backlog_bytes_min: config.backlog_bytes_max.min(log_share),
+        window_bytes_min: config.window_bytes_max.min(log_share),
         link_window_bytes: settings.sizes.link_window_bytes,
         window_bytes: config.window_bytes_max,
         counter_max: config.counter_max,
@@ -177,9 +175,13 @@ impl Host {
             Notice::DigestMismatch { .. } => Observed::DigestMismatch,
             Notice::FilesSetAside { .. } => {
                 cx.oracles.on_files_set_aside(self.index, &self.disk)?;
+                (self.loss_trials, self.loaded_from) = Default::default();
                 Observed::FilesSetAside
             }
-            Notice::SnapshotTaken { .. } => Observed::SnapshotTaken,
+            Notice::SnapshotTaken { .. } => {
+                self.check_snapshot(cx)?;
+                Observed::SnapshotTaken
+            }
             Notice::FileCorrupt(file) => Observed::FileCorrupt(file),
             Notice::QuotaPassed(passed) => Observed::QuotaPassed(passed),
             Notice::ShellMistake(mistake) => {

@@ -16,7 +16,7 @@ use sim_script::bound::Bound;
 use sim_script::fault::Crash;
 use sim_script::names::server_name;
 use sim_trace::trace::Kind;
-use wal::{Directory, Lane};
+use wal::{Directory, DiskOp, Lane};
 
 impl Host {
     pub(super) fn apply_outputs(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
@@ -160,6 +160,11 @@ impl Host {
                     cx.oracles.check_disk_task(self.index)?;
                 }
                 self.check_staging(&task)?;
+                if let DiskOp::Rename { from, to } = &task.op
+                    && from.name == "staged.tmp"
+                {
+                    self.loaded_from = Some(format!("its leader's `{}`", to.name));
+                }
                 cx.oracles
                     .check_snapshot_read(self.index, &task, &self.disk)?;
                 self.lanes[lane].waiting.push_back(task);
@@ -171,7 +176,7 @@ impl Host {
             Output::UpdateFile { ticket, update } => {
                 self.begin_file_update(ticket, update);
             }
-            Output::PeerKerberos(token) => self.tokens.push(token),
+            Output::PeerKerberos(token) => self.ask_kerberos(token, cx),
             Output::ClientKerberos(asked) => {
                 let answer = super::security::kerberos_answer(&asked.token);
                 let answer = super::Waiting::ClientKerberos(asked.conn, answer);
@@ -185,7 +190,10 @@ impl Host {
                 }
             }
             Output::SnapshotUnreadable(_) => self.must_stop = true,
-            Output::OutOfSpace(directory) => self.out_of_space = Some(directory),
+            Output::OutOfSpace(directory) => {
+                self.check_stop_for_space()?;
+                self.out_of_space = Some(directory);
+            }
             Output::Notice(notice) => {
                 self.check_notice(&notice, cx)?;
                 if is_hashed(&notice) {

@@ -1,16 +1,32 @@
 //! Authentication between servers, with passwords or simulated Kerberos tickets.
 
-use super::{Host, Waiting};
+use super::{Context, Host, HostEvent, Waiting};
+use crate::event::Event;
 use replica::auth::{Password, PeerAuthRules};
 use replica::{PeerKerberosAnswer, PeerKerberosToken};
+use sim_core::internal::{Domain, Micros};
 use sim_script::members::address;
 use sim_script::settings::security::PeerAuth;
 
 impl Host {
-    /// Answers the Kerberos requests from the server's current batch. It receives the answers in
-    /// its next batch.
-    pub(super) fn answer_kerberos_tokens(&mut self) {
-        for request in std::mem::take(&mut self.tokens) {
+    /// A KDC may be slow, so an answer can come after its link has closed.
+    pub(super) fn ask_kerberos(&mut self, token: PeerKerberosToken, cx: &mut Context<'_>) {
+        let (mut due, settings) = (cx.queue.now(), cx.settings);
+        if settings.kerberos_delay > 0 && due < settings.faults_end {
+            let key = (self.process_key(), token.link.0 ^ self.batches << 16);
+            let halvings = cx.noise.range(Domain::Wakeup, key, 0, 9);
+            due += (settings.kerberos_delay >> halvings).min(settings.faults_end - due);
+            cx.queue.at(
+                due,
+                Event::Host(self.index, self.process, HostEvent::Kerberos),
+            );
+        }
+        self.tokens.push((due, token));
+    }
+
+    /// Answers the requests that are due. The server receives the answers in its next batch.
+    pub(super) fn answer_kerberos_tokens(&mut self, now: Micros) {
+        for (_, request) in self.tokens.extract_if(.., |(due, _)| *due <= now) {
             let principal = format!("zkquorum/{}@SIM", address(self.index));
             let answer = answer(&principal, &request);
             let answer = Waiting::Kerberos(request.link, answer);

@@ -1,6 +1,7 @@
-//! Crashes and disk operations as text.
+//! Crashes, recoveries and disk operations as text.
 
-use sim_core::internal::Survival;
+use replica::Replica;
+use sim_core::internal::{SimDisk, Survival};
 use sim_script::fault::CrashKind;
 use wal::{Directory, DiskOp};
 
@@ -18,6 +19,21 @@ pub(super) fn crash_text(kind: CrashKind, running: &[DiskOp]) -> &'static str {
         CrashKind::Power(Survival::Mixed) => "power loss, some unsynced sectors survived",
         CrashKind::Power(Survival::Torn) => "power loss, some unsynced sectors survived in part",
     }
+}
+
+/// The files from which a server has just recovered its state, unless that is empty.
+pub(super) fn recovered_files(replica: &Replica, disk: &SimDisk) -> Option<String> {
+    let names = disk.durable_files().map(|(file, _)| &file.name);
+    let mut segments = names.filter(|name| name.starts_with("log."));
+    let log = segments.next().map(|first| match segments.last() {
+        Some(last) => format!("`{first}` to `{last}`"),
+        None => format!("`{first}`"),
+    });
+    let snapshot = replica
+        .newest_snapshot()
+        .map(|id| format!("`{}`", wal::snapshot_file(id).name));
+    let files = Vec::from_iter(snapshot.into_iter().chain(log)).join(" and ");
+    (replica.summary().last.0 > 0).then_some(files)
 }
 
 pub(super) fn op_name(op: &DiskOp) -> &'static str {

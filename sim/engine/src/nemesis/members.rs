@@ -237,15 +237,8 @@ fn reconfigure(
     let leader = cx.ensemble.leader().expect("the fault is possible");
     let replica = cx.ensemble.hosts[leader].replica().expect("a leader runs");
     let members = replica.known_members().0.clone();
-    let lines = change(&cx.ensemble.hosts[leader], members).to_string();
-    let mut refusal = None;
-    cx.ensemble.step(leader, cx.env, |host, cx| {
-        host.propose_members(&lines, |why| refusal = Some(why), cx)
-    })?;
-    if let Some(why) = refusal {
-        cx.env.miss(&why);
-    }
-    Ok(())
+    let next = change(&cx.ensemble.hosts[leader], members);
+    cx.ensemble.reconfigure(leader, &next, cx.env)
 }
 
 fn with_ports(members: Membership, quorum: u16) -> Membership {

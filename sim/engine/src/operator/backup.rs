@@ -41,6 +41,8 @@ struct Run {
     /// The number of the server process in which the restore runs.
     process: u64,
     machine: Restore,
+    /// The server's tree when the restore began, and the size of its data.
+    before: Rc<(Tree, u64)>,
     /// When the restore's pending read of the tree completes.
     reads_at: Option<Micros>,
 }
@@ -160,6 +162,7 @@ impl Operator {
             plan,
             process: cx.ensemble.hosts[server].process,
             machine: Restore::new(now, restoration, limits),
+            before: Rc::new((replica.tree().clone(), memory.data)),
             reads_at: None,
         });
         Ok(())
@@ -329,9 +332,13 @@ impl Operator {
                         &cx.ensemble.oracles.ledger,
                         &cx.ensemble.hosts,
                     )?;
-                    let is_rejected = ["ephemeral", "memory limit"]
-                        .iter()
-                        .any(|cause| failure.reason.contains(cause));
+                    let (tree, bytes) = &*run.before;
+                    let is_rejected = run.plan.check_refusal(
+                        &failure,
+                        tree,
+                        *bytes,
+                        &cx.ensemble.oracles.ledger,
+                    )?;
                     self.abandon_restore(run.plan, &failure.to_string(), cx);
                     // Repeating does not help: that znode stays as long as its session, and nobody
                     // makes room.

@@ -2,6 +2,8 @@
 //! The [`Ledger`] lists all committed transactions. A marker is a znode below [`MARKERS`] that
 //! flags an incomplete restore.
 
+mod refusals;
+
 use crate::host::Host;
 use ops_core::restore::{Failure, Input, Output, Restore};
 use sim_model::collections::{SortedMap, SortedSet};
@@ -170,11 +172,11 @@ impl RestorePlan {
         ))
     }
 
-    fn needs_an_ephemeral_parent(&self, live: &Tree) -> bool {
+    fn needs_a_parent_that(&self, live: &Tree, matches: impl Fn(&str) -> bool) -> bool {
         self.paths(live).iter().any(|path| {
             let mut ancestors = std::iter::successors(split(path), |(parent, _)| split(parent));
             self.wanted(&self.source(path)).is_some()
-                && ancestors.any(|(parent, _)| is_ephemeral(live, parent))
+                && ancestors.any(|(parent, _)| matches(parent))
         })
     }
 
@@ -188,7 +190,9 @@ impl RestorePlan {
             match machine.poll_output() {
                 Some(Output::ReadTree { .. }) => machine.handle(Instant::ZERO, Input::Tree(live)),
                 Some(Output::Finished(Ok((_, counts)))) => break counts,
-                Some(Output::Finished(Err(_))) if self.needs_an_ephemeral_parent(live) => {
+                Some(Output::Finished(Err(_)))
+                    if self.needs_a_parent_that(live, |it| is_ephemeral(live, it)) =>
+                {
                     return Ok(());
                 }
                 _ => {

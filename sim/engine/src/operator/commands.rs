@@ -10,12 +10,12 @@ use crate::operator::terminal::{Login, Terminal, client_address};
 use client_core::ClientRequest;
 use ops_core::members::{CONFIG_PATH, Input, Members, Output};
 use sim_core::internal::{Micros, SocketEvent};
-use sim_oracles::reconfig::{RequestId, one_line};
+use sim_oracles::reconfig::{RequestId, one_line, standing_refusal};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::bound::Bound;
 use std::time::Duration;
-use zk_types::{Instant, Member, Membership, PeerRole, ServerId};
+use zk_types::{ErrorCode, Instant, Member, Membership, PeerRole, ServerId};
 
 const RUNNING_MAX: usize = 3;
 
@@ -206,8 +206,12 @@ impl Operator {
         cx: &mut Handle<'_>,
     ) -> Result<(), Violation> {
         let (request, probed) = (run.request.take(), run.probed.take());
-        if let (Some(id), Input::Rejected(_)) = (request, answer) {
-            cx.ensemble.reconfigs.rejected(id);
+        if let (Some(id), Input::Rejected(code)) = (request, answer) {
+            // As in Apache, an ensemble with groups accepts only whole lists.
+            let has_groups = run.seen.as_ref().is_some_and(|(_, last)| last.has_groups());
+            let expected = standing_refusal(&cx.env.settings)
+                .or(has_groups.then_some(ErrorCode::BadArguments));
+            cx.ensemble.reconfigs.rejected(id, *code, expected)?;
         }
         let Input::Answered(text) = answer else {
             return Ok(());

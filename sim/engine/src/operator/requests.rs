@@ -7,7 +7,7 @@ use crate::operator::terminal::{Login, Terminal, client_address};
 use client_core::ClientRequest;
 use ops_core::members::Input as Answer;
 use sim_core::internal::{Micros, SocketEvent};
-use sim_oracles::reconfig::{FIRST_VERSION, RequestId, one_line};
+use sim_oracles::reconfig::{FIRST_VERSION, RequestId, one_line, standing_refusal};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::fault::MemberRole;
@@ -210,22 +210,21 @@ impl Operator {
         cx: &mut Handle<'_>,
     ) -> Result<(), Violation> {
         let rule = Rule::InvalidReconfig;
+        let standing = standing_refusal(&cx.env.settings);
         match (expectation, answer) {
             (Expectation::Sent(id), Answer::Answered(reply)) => {
                 cx.env.count("operator: reconfig accepted");
                 cx.ensemble.reconfigs.accepted(*id, reply)?;
             }
-            (Expectation::Sent(id), Answer::Rejected(_)) => cx.ensemble.reconfigs.rejected(*id),
+            (Expectation::Sent(id), Answer::Rejected(code)) => {
+                cx.ensemble.reconfigs.rejected(*id, *code, standing)?
+            }
             (Expectation::Rejection(fault, _), Answer::Answered(_)) => {
                 let seen = format!("a request with {fault} has succeeded");
                 return Err(rule.violated(seen));
             }
             (Expectation::Rejection(fault, codes), Answer::Rejected(code)) => {
-                let codes = match (cx.env.settings.reconfigures, cx.ensemble.hosts.len()) {
-                    (false, _) => &[ReconfigDisabled],
-                    (true, 1) => &[Unimplemented],
-                    (true, _) => *codes,
-                };
+                let codes = standing.as_ref().map_or(*codes, std::slice::from_ref);
                 if VALIDATION_ERRORS.contains(code) {
                     rule.checked();
                 } else {

@@ -25,6 +25,8 @@ pub(super) struct Ending {
     idle_since: Option<Activity>,
     /// Whether the operator has done what the servers advised after an outage.
     has_followed_advice: bool,
+    /// The version of the members before the final reconfiguration.
+    pub(super) members_version: Option<u64>,
 }
 
 impl World {
@@ -79,7 +81,7 @@ impl World {
         self.ending.healed_at = now;
         self.ending.committed_before = self.ensemble.oracles.ledger.entries().len();
         self.env.phase = Phase::Healed {
-            until: now + self.recovery_timeout(),
+            until: self.env.net.last_retransmission().unwrap_or(now) + self.recovery_timeout(),
         };
         for client in &mut self.workload.clients {
             client.mode = ClientMode::HealthCheck;
@@ -101,8 +103,12 @@ impl World {
             self.ensemble.name_wildcard_leader(&mut self.env);
             self.ensemble.correct_ports_of_non_members(&mut self.env);
         }
-        let health = self.check_health();
+        let mut health = self.check_health();
         self.record_stages(elapsed, health.is_ok());
+        if health.is_ok() && self.env.settings.ends_with_reconfig && !self.reconfigure_at_last()? {
+            health =
+                Err(Rule::ValidReconfig.violated("a healthy ensemble commits no reconfiguration"));
+        }
         match health {
             Ok(()) => {
                 for rule in [
@@ -276,6 +282,9 @@ impl World {
         }
         if let Some(server) = hosts.iter().position(Host::has_delayed_disk_operation) {
             return Err(Rule::EveryServerServes.violated_by(server, "still waits for its disk"));
+        }
+        if self.env.net.last_retransmission().is_some() {
+            return Err(Rule::Recovery.violated("a connection still waits for a retransmission"));
         }
         oracles.check_votes_regained()?;
         // A recipe may finish without a request, and so without noticing that its server has lost

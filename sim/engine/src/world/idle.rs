@@ -45,6 +45,7 @@ pub(super) fn check(
             &host.replica().expect("all servers run").left_over(),
         )?;
         ensemble.oracles.check_idle_server(server, host)?;
+        host.check_member_file()?;
     }
     let all_share = (0..settings.servers).all(|server| settings.shares_status(server));
     // Other servers' statistics take seconds to arrive, so only runs that simulate `top` wait for

@@ -16,6 +16,7 @@ use sim_script::names::server_name;
 use sim_script::settings::Settings;
 use zab_core::Role;
 use zk_types::Zxid;
+use znode_tree::Tree;
 
 /// A server waits longer each time that it sets its files aside, and soon for longer than a run
 /// lasts.
@@ -75,7 +76,7 @@ impl Divergence {
             return;
         }
         self.wrong &= !bit(server);
-        if let Some(mark) = mark_of(observed) {
+        if let Some(mark) = mark_of(observed.tree) {
             self.wrong |= bit(server);
             self.will_misapply &= !bit(server);
             let holders = self.holders.entry(mark).or_default();
@@ -88,8 +89,13 @@ impl Divergence {
     }
 }
 
-fn mark_of(observed: &Observation<'_>) -> Option<i64> {
-    let mtime = observed.tree.stat("/zookeeper")?.mtime.0;
+/// Whether the tree has a write that a fault made some server misapply.
+pub fn is_misapplied(tree: &Tree) -> bool {
+    mark_of(tree).is_some()
+}
+
+fn mark_of(tree: &Tree) -> Option<i64> {
+    let mtime = tree.stat("/zookeeper")?.mtime.0;
     (mtime < 0).then_some(mtime)
 }
 
@@ -170,7 +176,7 @@ impl Oracles {
                 return Err(Rule::NoFalseAlarm.violated_by(server, what));
             }
             Notice::Diverged => {
-                self.check_majority(server, mark_of(observed))?;
+                self.check_majority(server, mark_of(observed.tree))?;
                 Rule::DigestMajority.checked();
                 Rule::DivergenceHealed.checked();
                 self.durability.on_diverged(server);
@@ -228,7 +234,7 @@ impl Oracles {
         let (leader, leader_state) = replicas.clone().find(leads)?;
         let (other, _) = replicas
             .clone()
-            .find(|(_, observed)| mark_of(observed) != mark_of(&leader_state))?;
+            .find(|(_, observed)| mark_of(observed.tree) != mark_of(leader_state.tree))?;
         let correct = divergence.comparing & !divergence.wrong;
         let rules = self.durability.quorums.rules_of(leader);
         let correct_trees = replicas.filter(|(server, _)| correct & bit(*server) != 0);

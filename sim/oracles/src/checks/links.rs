@@ -4,6 +4,7 @@ use super::{Oracles, SnapshotsTaken};
 use crate::leases;
 use crate::links::Links;
 use crate::observation::{LeaseState, Limits, Notice, PeerLink};
+use crate::quorum_model::bit;
 use crate::replication::Sending;
 use crate::rule::Rule;
 use crate::violation::Violation;
@@ -28,6 +29,9 @@ impl Oracles {
     /// is down. The rules for availability, recovery and reasons bound that time.
     pub fn set_withdrawn(&mut self, server: usize, has_withdrawn: bool) {
         self.links[server].as_mut().expect(STARTED).has_withdrawn = has_withdrawn;
+        if has_withdrawn {
+            self.outgrown |= bit(server);
+        }
     }
 
     pub(super) fn links(&self, server: usize) -> &Links {

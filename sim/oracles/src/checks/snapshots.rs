@@ -128,6 +128,25 @@ impl Oracles {
         Err(Rule::SnapshotRetention.violated_by(server, &what))
     }
 
+    fn check_idle_segments(&self, server: usize, host: &impl Server) -> Result<(), Violation> {
+        let limits = self.links(server).limits;
+        let undoes = idle_snapshots_max(&limits) > limits.snapshots_kept;
+        let image = self.durability.disk(server).image;
+        match image.obsolete_segment(&host.disk().as_cached()) {
+            None => Rule::SegmentsRemoved.checked(),
+            Some((_, 0)) if undoes => Rule::SegmentsRemoved
+                .excused("because the undo window reaches back to the first record"),
+            Some((file, _)) => {
+                let what = format!(
+                    "keeps `{}`, which ends before its oldest snapshot",
+                    file.name
+                );
+                return Err(Rule::SegmentsRemoved.violated_by(server, &what));
+            }
+        }
+        Ok(())
+    }
+
     /// Checks a server that has been idle long enough to finish its snapshots.
     pub(super) fn check_idle_snapshots(
         &self,
@@ -149,6 +168,7 @@ impl Oracles {
                 format!("{name} has {files} snapshot files, and should keep at most {files_max}");
             return Err(Rule::SnapshotRetention.violated(seen).server(server));
         }
+        self.check_idle_segments(server, host)?;
         let interval_for_tree_size = observed
             .tree
             .node_count()

@@ -40,6 +40,12 @@ pub(super) struct Link {
     pub(super) is_learner: bool,
     pub(super) closed_by: Option<ClosedBy>,
     reader: Reader,
+    /// The version of the learner's handshake.
+    pub(super) version: u16,
+    /// Why the first illegal message among the last bytes is so, if the link shows that.
+    pub(super) flaw: Option<String>,
+    /// The last record of each epoch, as the learner reported them.
+    pub(super) epoch_ends: Vec<u64>,
     /// When bytes last arrived, and when they last completed a message.
     pub(super) read_at: Micros,
     pub(super) message_at: Micros,
@@ -163,6 +169,7 @@ impl Link {
     /// sent.
     pub(super) fn read(&mut self, bytes: &[u8], now: Micros) -> Vec<PeerMessage> {
         let messages = self.reader.push(bytes).unwrap_or_default();
+        self.flaw = None;
         self.read_at = now;
         if !messages.is_empty() {
             self.message_at = now;
@@ -181,10 +188,9 @@ impl Link {
                     self.read_at = now;
                 }
             }
-            PeerMessage::AckEpoch { ref segments, .. } => {
-                self.await_plan(segments.last().copied().unwrap_or_default(), now);
-            }
-            PeerMessage::SnapDone { last } => self.await_plan(last, now),
+            PeerMessage::Handshake { version, .. } => self.version = version,
+            PeerMessage::AckEpoch { ref segments, .. } => self.await_plan(segments, now),
+            PeerMessage::SnapDone { last } => self.await_plan(&[last], now),
             PeerMessage::Trunc { to } => self.sent = to,
             PeerMessage::Snap { .. } => self.stage = Stage::Transfer,
             PeerMessage::SnapWant => self.progress_at = now,
@@ -238,7 +244,7 @@ impl Link {
             PeerMessage::Readmitted => self.is_readmitted = true,
             PeerMessage::Notification(_)
             | PeerMessage::App { .. }
-            | PeerMessage::Handshake { .. }
+            | PeerMessage::SnapAllowance
             | PeerMessage::Other => {}
         }
         if self.stage != stage {
@@ -254,7 +260,17 @@ impl Link {
         self.held_back.retain(|(zxid, _)| *zxid > self.sent);
     }
 
-    fn await_plan(&mut self, last: u64, now: Micros) {
+    /// Whether a new quorum can rely on the learner. A reconfiguration waits a tick for its pong.
+    pub(super) fn is_ready(&self, now: Micros, tick: Micros) -> bool {
+        self.is_open()
+            && self.is_synchronised()
+            && !self.is_amnesiac()
+            && now - self.answered_ping.time < tick
+    }
+
+    fn await_plan(&mut self, epoch_ends: &[u64], now: Micros) {
+        let last = epoch_ends.last().copied().unwrap_or_default();
+        self.epoch_ends = epoch_ends.to_vec();
         (self.stage, self.sent, self.progress_at) = (Stage::AwaitsPlan, last, now);
     }
 

@@ -44,6 +44,7 @@ impl Processes {
             incarnation,
             is_callback: false,
             has_moved,
+            ..
         } = first
         else {
             *conn = Conn::Open { incarnation: None };

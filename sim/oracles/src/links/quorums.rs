@@ -10,7 +10,7 @@ use sim_core::internal::Micros;
 use sim_script::members::id;
 use sim_script::names::zxid_name;
 use zab_core::Summary;
-use zk_types::Standing;
+use zk_types::{Standing, Zxid};
 
 /// How long a winner waits for a better vote, unless a tick is shorter.
 const FINALIZE_WAIT: Micros = 200_000;
@@ -171,6 +171,16 @@ impl Links {
             self.step.was_readmitted || starts_over,
             || "stops being amnesiac without READMITTED".to_owned(),
         )
+    }
+
+    /// Nobody is ready for a leader that has no zxid or no vote left.
+    pub(crate) fn ready_throughout_step(&self, quorums: &QuorumModel) -> Servers {
+        let in_force = quorums.rule(quorums.known(self.server).current);
+        if Zxid(self.last).counter() >= self.limits.counter_max || !in_force.has_weight(self.server)
+        {
+            return 0;
+        }
+        self.with_learners(|link| link.is_ready(self.now, self.limits.tick)) & !self.step.unready
     }
 
     /// A leader cannot see the observers that its followers feed, and assumes that they are ready.

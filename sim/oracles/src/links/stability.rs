@@ -137,8 +137,6 @@ impl Links {
     }
 
     fn has_slow_disk(&self) -> bool {
-        let limit = SECOND.min(self.limits.sync_timeout);
-        self.writing_since
-            .is_some_and(|since| self.now - since > limit)
+        self.disk_wait.longest(self.now) > SECOND.min(self.limits.sync_timeout)
     }
 }

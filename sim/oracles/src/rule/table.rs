@@ -163,6 +163,9 @@ with_service_rules! {
         CountedLearners S55 Safety "counted learners"
             "a leader counts exactly the synchronised voters that remember their promises"
             "every step of a leader with a learner that may not vote; digest majorities and reconfigurations use this list";
+        KnownMessages S56 Safety "known messages"
+            "a peer is sent nothing newer than its handshake"
+            "every SNAPALLOWANCE";
     }
     Disks {
         CrashRecovery D1 Safety "crash recovery"
@@ -225,6 +228,18 @@ with_service_rules! {
         DurableFiles D20 Safety "durable files"
             "every file that the log reports as written survives a power cut, whatever its name"
             "the end of every request of the log lane, for each file that it wrote or renamed";
+        LossDetected D21 Safety "loss detected"
+            "a disk with a record is not whole without its `history`, `manifest` or `promise`"
+            "copies of the disk, at a process's first sync with a record and after some manifests";
+        SnapshotContents D22 Safety "snapshot contents"
+            "a snapshot holds the state at its zxid"
+            "every new snapshot";
+        SegmentsRemoved D23 Resource "segments removed"
+            "no segment ends before the oldest snapshot"
+            "the files of idle servers";
+        FullDiskStop D24 Liveness "full-disk stop"
+            "a full disk stops a server exactly if its log is stuck and the ensemble has several voters"
+            "every stop; repeated retries of an idle server's log";
     }
     Beyond {
         JustifiedOutage B1 Liveness "justified outage"
@@ -302,7 +317,7 @@ with_service_rules! {
             "a candidate gives up when one phase of establishing its epoch exceeds `initLimit`, or 3 `syncLimit` if that is longer and an attempt has failed"
             "every step of a candidate";
         JustifiedStepDown L24 Liveness "justified step-down"
-            "a leader steps down only if it lacks a quorum or its vote, is isolated or diverged, has a slow disk, or needs a new epoch"
+            "a leader steps down only if it lacks a quorum or its vote, is isolated or diverged, has an overdue write, or needs a new epoch"
             "the end of every term, also under faults";
         StableLink L25 Liveness "stable link"
             "a server closes a quorum link only after its timeout, or for another documented cause"
@@ -326,8 +341,8 @@ with_service_rules! {
             "no more observers than configured receive a snapshot at once"
             "every SNAP to an observer";
         LogWindow L32 Resource "log window"
-            "a server keeps no more applied records in memory than its window holds; with learners, 16 windows or the size of its snapshot"
-            "every step with a half-full window and no write pending; at the end, one window";
+            "a server keeps as many applied records in memory as its window holds; with learners, up to 16 windows or the size of its snapshot"
+            "every trim; every step with a half-full window and no write pending; at the end, one window";
         DialBackOff L33 Resource "dial back-off"
             "a server backs off before it dials a peer again"
             "every repeated dial within one second and one role";
@@ -343,5 +358,8 @@ with_service_rules! {
         ObserverTurn L37 Liveness "observer's turn"
             "a queued observer is offered a snapshot within a tick of a free slot"
             "every step of its leader or observer master, while that has a snapshot that fits";
+        NeededSnapshot L38 Resource "needed snapshot"
+            "a learner gets a snapshot only if it lacks a record before the log window"
+            "every SNAP";
     }
 }

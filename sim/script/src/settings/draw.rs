@@ -20,6 +20,7 @@ mod security;
 mod small_limits;
 mod storage;
 mod substream;
+mod surroundings;
 
 use self::substream::Substream;
 use crate::draws::Stream;
@@ -100,6 +101,14 @@ impl Sizes {
 
 impl Settings {
     pub fn draw(seed: u64, profile: Profile) -> Self {
+        let mut settings = Settings::draw_profile(seed, profile);
+        if !settings.neighbours {
+            settings.add_surroundings(seed, profile);
+        }
+        settings
+    }
+
+    fn draw_profile(seed: u64, profile: Profile) -> Self {
         if profile == Profile::Focus {
             return focus::draw(seed);
         }

@@ -120,7 +120,10 @@ fn describe_peer_message(parsed: &PeerMessage) -> Option<Description> {
                 }
             })
         }
-        PeerMessage::App { .. } | PeerMessage::Handshake { .. } | PeerMessage::Other => {
+        PeerMessage::App { .. }
+        | PeerMessage::Handshake { .. }
+        | PeerMessage::SnapAllowance
+        | PeerMessage::Other => {
             return None;
         }
     })

@@ -1,7 +1,8 @@
 //! Selects the few events that a failure report prints.
 
 use super::relevance::names;
-use super::{EventId, Kind, LaneId, Trace, TraceEvent, clock};
+use super::{EventId, Kind, LaneId, Trace, TraceEvent};
+use crate::story::folded;
 use sim_oracles::rule::Family;
 use sim_oracles::violation::Violation;
 use sim_script::scenario::Verdict;
@@ -15,7 +16,7 @@ const TOPIC_MAX: usize = 3;
 
 impl Trace {
     /// A line for each main cause of the violation, and for the last events of the servers,
-    /// sessions, znodes and files that it names.
+    /// sessions, znodes and files that it names. The last lines are the failing step.
     pub(crate) fn highlights(&self, violation: &Violation) -> Vec<String> {
         let Some(broken) = self.violation.and_then(|id| self.event(id)) else {
             return Vec::new();
@@ -24,7 +25,7 @@ impl Trace {
         let last_cause = broken
             .causes
             .last()
-            .filter(|_| violation.verdict == Verdict::History);
+            .filter(|_| violation.is_found_afterwards);
         let end = last_cause.map_or(self.end() - 1, |id| id + 1);
         let who = violation.who.iter().map(String::as_str);
         let words: BTreeSet<&str> = names(&violation.seen).chain(who).collect();
@@ -48,6 +49,7 @@ impl Trace {
                     .chain(&event.path)
                     .any(|it| words.contains(it.as_str()))
         });
+        add(&|event| !violation.is_found_afterwards && event.step == broken.step);
         // Messages put the names of files in backticks.
         let files: Vec<&str> = violation.seen.split('`').skip(1).step_by(2).collect();
         if !files.is_empty() {
@@ -76,9 +78,9 @@ impl Trace {
             }
         }
         let events = chosen.into_iter().filter_map(|id| self.event(id));
-        events
-            .map(|event| format!("{}  {}", clock(event.time), self.label(event)))
-            .collect()
+        let mut lines = Vec::from_iter(events.map(|event| (event.time, self.label(event))));
+        lines.push((broken.time, crate::story::last_line(violation)));
+        folded(&lines)
     }
 
     fn is_reply(&self, event: &TraceEvent) -> bool {

@@ -6,7 +6,6 @@ use super::{EventId, Kind, LaneId, LaneKind, Trace, TraceEvent};
 use sim_model::collections::SortedMap;
 use sim_oracles::rule::Family;
 use sim_oracles::violation::Violation;
-use sim_script::scenario::Verdict;
 use std::collections::BTreeSet;
 
 /// The greatest number of events per lane that count as causes of a violation.
@@ -68,7 +67,7 @@ impl Subject<'_> {
     fn recent(&self, lane: LaneId) -> Vec<EventId> {
         // The clients' history is checked after the run, whose last step has no bearing on it.
         let last = self.trace.events.last();
-        let last = last.filter(|_| self.violation.verdict != Verdict::History);
+        let last = last.filter(|_| !self.violation.is_found_afterwards);
         let step = last.map(|event| event.step);
         let events = || self.latest_first(lane);
         let best = events().map(|(_, event)| self.matches(event)).max();

@@ -207,3 +207,26 @@ fn bytes_of_a_connection_that_was_replaced_still_arrive() {
     let late = pair.net.counters()["bytes of a closed end"];
     assert_eq!(late, 1);
 }
+
+#[test]
+fn with_back_off_a_healed_path_waits_for_the_next_retransmission() {
+    for (backs_off, arrival_ms) in [(false, 5_000), (true, 6_200)] {
+        let (mut pair, conn) = Pair::connected(NetKnobs {
+            backs_off,
+            ..knobs()
+        });
+        // The second time, the back-off begins again.
+        for _ in 0..2 {
+            pair.net.block(0, 1, Port::Client);
+            pair.net.send(conn, Side::Dialler, b"x".to_vec());
+            pair.settle();
+            let blocked_at = pair.queue.now();
+            pair.net.set_now(blocked_at + 5_000_000);
+            pair.net.unblock(0, 1, Port::Client);
+            pair.settle();
+            let took_ms = (pair.queue.now() - blocked_at) / 1_000;
+            assert!(took_ms.abs_diff(arrival_ms) <= 1, "{took_ms}");
+        }
+        assert_eq!(pair.bytes_at(1), b"xx");
+    }
+}

@@ -19,6 +19,7 @@ impl Wal {
                 oldest = self.snapshots.ids.first().map_or(oldest, |id| id.zxid)
             );
             mutant!("suffix-purged", oldest = self.history.tail().zxid);
+            mutant!("old-segments-stay", oldest = Zxid::ZERO);
             let dead = self.segments.purge(oldest);
             self.retire(&dead);
         }

@@ -26,9 +26,11 @@ pub(super) enum HealthCheck {
 /// One round creates the znode, and one deletes it.
 pub(super) const HEALTH_CHECK_ROUNDS: u32 = 2;
 
+pub(super) const HEALTH_CHECK_PREFIX: &str = "/proof-";
+
 impl SimClient {
-    pub(super) fn own_path(&self) -> String {
-        format!("/proof-{}", self.index)
+    fn own_path(&self) -> String {
+        format!("{HEALTH_CHECK_PREFIX}{}", self.index)
     }
 
     /// The znode whose change was answered, but not yet reported to the watch.

@@ -2,8 +2,9 @@
 //! decoded traffic (its [`Tap`], whose frame 1 is the handshake reply). The numbers 40 to 44 tag
 //! kinds of event in the trace hash.
 
-use super::SimClient;
 use super::crowd::LOCK_PREFIX;
+use super::health_check::HEALTH_CHECK_PREFIX;
+use super::{ClientMode, SimClient};
 use crate::host::Context;
 use client_core::{ClientError, ConnectionState, End, Loss, Output, Response, Ticket};
 use sim_core::internal::{Domain, Micros, Port, Side};
@@ -207,7 +208,8 @@ impl SimClient {
 
     /// Whether the znode is one of the simulator's own, whose requests no transcript shows either.
     fn is_internal(&self, path: &str, cx: &Context<'_>) -> bool {
-        path == self.own_path() || cx.settings.crowd.is_some() && path.starts_with(LOCK_PREFIX)
+        self.mode != ClientMode::Work && path.starts_with(HEALTH_CHECK_PREFIX)
+            || cx.settings.crowd.is_some() && path.starts_with(LOCK_PREFIX)
     }
 
     /// Servers rely on three pings per timeout when they decide how long to hold a connection.

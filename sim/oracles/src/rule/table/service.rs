@@ -263,6 +263,9 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
         LoggedAddresses N5 Liveness "logged addresses"
             "edited addresses reach the log"
             "the end: the leader's members";
+        MemberFile N6 Liveness "member file"
+            "a writable config file lists the committed voters"
+            "idle servers";
     }
     Identity {
         SeparateHistories I1 Safety "separate histories"
@@ -443,6 +446,12 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
         RestoredZxids O12 History "restored zxids"
             "a restore continues above every zxid that the backup's ensemble has used"
             "every successful restore; some backups come from a lost ensemble that was many epochs ahead";
+        ValidReconfig O13 Liveness "valid reconfig"
+            "a valid reconfiguration is refused only with a true code, and a healthy ensemble commits one"
+            "every refusal; after the faults, with `ends_with_reconfig`";
+        RefusedRestore O14 Liveness "refused restore"
+            "a restore that is refused for memory or an ephemeral parent has that cause"
+            "every such refusal";
     }
     Console {
         TruthfulView V1 Safety "truthful view"

@@ -26,5 +26,6 @@ pub(super) fn draw(rng: &mut Rng, seed: u64, profile: Profile, tick: Micros) -> 
         } else {
             128
         },
+        backs_off: false,
     }
 }

@@ -41,6 +41,7 @@ pub(super) enum Substream {
     HighCounters = 85,
     LinearizableReads = 90,
     FailingWrites = 91,
+    Surroundings = 92,
     Deployment = 0xde9,
 }
 

@@ -107,10 +107,12 @@ const KILLS: &[(&str, &[&str])] = &[
 
 /// These cost only availability, time or memory, which the search does not check.
 const NOT_ABOUT_SAFETY: &[&str] = &[
+    "allowance-assumed",
     "amnesiacs-promoted",
     "any-decision-ends-the-wait",
     "applies-ahead-of-a-full-volume",
     "backlog-unlimited",
+    "busy-disk-counts-as-slow",
     "counter-runs-dry",
     "cutover-hidden-from-late-servers",
     "discovery-needs-a-plain-quorum",
@@ -137,6 +139,7 @@ const NOT_ABOUT_SAFETY: &[&str] = &[
     "silent-learner-kept",
     "slow-disk-ends-the-election",
     "slow-disks-fail-every-election",
+    "snap-instead-of-trunc",
     "stale-server-elects-a-former-voter",
     "standalone-run-outlasts-growth",
     "standalone-runs-never-yield",
@@ -147,6 +150,7 @@ const NOT_ABOUT_SAFETY: &[&str] = &[
     "vote-compares-zxid-before-epoch",
     "waits-for-own-disk",
     "window-ignored",
+    "window-trimmed-by-half",
 ];
 
 /// The names of the mutants in the source files below `folder`.

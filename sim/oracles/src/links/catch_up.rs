@@ -1,0 +1,81 @@
+//! Checks that a learner gets a snapshot only if it needs one. The *window* is the recent log that
+//! a server keeps in memory for its learners.
+
+use super::Links;
+use crate::ledger::Ledger;
+use crate::quorum_model::{Servers, bit};
+use crate::rule::Rule;
+use crate::violation::Violation;
+use sim_model::peer_frames::RECORD_OVERHEAD_BYTES;
+use sim_script::names::{server_name, zxid_name};
+use zab_core::{Phase, Summary};
+use zk_types::Zxid;
+
+/// A full window is trimmed by this part of its limit.
+const TRIM_DIVISOR: usize = 64;
+
+impl Links {
+    /// `outgrown` are the servers whose memory the data has ever outgrown.
+    pub(crate) fn check_offers(
+        &self,
+        zab: &Summary,
+        ledger: &Ledger,
+        outgrown: Servers,
+    ) -> Result<(), Violation> {
+        for (learner, epoch_ends) in &self.step.snapshot_offers {
+            let common = last_committed_of(epoch_ends, ledger).min(zab.committed);
+            let is_needed = common < zab.window_start;
+            if !is_needed && outgrown & bit(*learner) != 0 {
+                Rule::NeededSnapshot
+                    .excused("because the learner skips states that do not fit its memory");
+                continue;
+            }
+            self.require(Rule::NeededSnapshot, is_needed, || {
+                format!(
+                    "sends {} a snapshot, although that has {}, and all records after {} are in memory",
+                    server_name(*learner),
+                    zxid_name(common.0),
+                    zxid_name(zab.window_start.0)
+                )
+            })?;
+        }
+        Ok(())
+    }
+
+    /// The last record that left the window must not have fitted into it.
+    pub(crate) fn check_trimming(
+        &mut self,
+        zab: &Summary,
+        ledger: &Ledger,
+    ) -> Result<(), Violation> {
+        // Only in broadcast is a log neither truncated nor replaced.
+        let start =
+            (zab.phase == Phase::Broadcast && !self.links.is_empty()).then_some(zab.window_start);
+        let before = std::mem::replace(&mut self.window_start, start);
+        let dropped = start.filter(|start| before.is_some_and(|before| before < *start));
+        let Some(dropped) = dropped.and_then(|zxid| ledger.find(zxid)) else {
+            return Ok(());
+        };
+        let bytes = ledger.entries()[dropped].record.body_length() + RECORD_OVERHEAD_BYTES;
+        let (kept, limit) = (zab.window_bytes, self.limits.window_bytes_min);
+        self.require(
+            Rule::LogWindow,
+            kept + bytes >= limit - limit / TRIM_DIVISOR,
+            || format!("trims its window to {kept} bytes; the limit is {limit}"),
+        )
+    }
+}
+
+/// The last committed record of a log, given its last record of each epoch.
+fn last_committed_of(epoch_ends: &[u64], ledger: &Ledger) -> Zxid {
+    let in_epoch = |end: &u64| {
+        let entries = ledger.entries();
+        let earlier = &entries[..entries.partition_point(|it| it.record.zxid.0 <= *end)];
+        Some(earlier.last()?.record.zxid).filter(|zxid| zxid.epoch() == Zxid(*end).epoch())
+    };
+    epoch_ends
+        .iter()
+        .rev()
+        .find_map(in_epoch)
+        .unwrap_or(Zxid::ZERO)
+}

@@ -1,0 +1,25 @@
+//! Draws what differs between real networks, peers, Kerberos libraries and operators.
+
+use super::substream::Substream;
+use crate::options::Profile;
+use crate::settings::Settings;
+use crate::settings::security::PeerAuth;
+use sim_core::internal::SECOND;
+
+impl Settings {
+    pub(super) fn add_surroundings(&mut self, seed: u64, profile: Profile) {
+        let rng = &mut Substream::Surroundings.rng(seed);
+        self.net.backs_off = rng.percent(40);
+        // Without the allowance, a snapshot cannot fill the long links of `degraded`.
+        if rng.percent(20) && self.degraded.is_none() {
+            self.earlier_handshakes = (1..=self.servers).filter(|_| rng.percent(50)).collect();
+        }
+        if rng.percent(60) && self.peer_auth == PeerAuth::Ticket && !self.is_fault_free() {
+            self.kerberos_delay = rng.log_uniform(self.tick / 10, 4 * self.tick + 10 * SECOND);
+        }
+        // The other runs end with the members that the faults have left, such as removed servers.
+        let changes_roles = self.changes_roles() || profile == Profile::Operator;
+        self.ends_with_reconfig =
+            rng.percent(30) && self.reconfigures && changes_roles && self.servers > 1;
+    }
+}
