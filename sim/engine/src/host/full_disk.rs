@@ -11,6 +11,9 @@ impl Host {
         Rule::FullDiskStop.checked();
         let what = if !self.has_peer_voters() {
             "stops for a full disk, although the ensemble has no second voter"
+        } else if self.replica().is_some_and(|it| it.migration().is_some()) {
+            Rule::FullDiskStop.excused("because a cutover writes the log's base without ZAB");
+            return Ok(());
         } else if !self.has_log_work() {
             "stops for a full disk, although its log has nothing to write"
         } else {
