@@ -9,9 +9,11 @@ mod runtime;
 mod server;
 mod simulation;
 mod timeline;
+mod workload;
 
 pub use incidents::{Group, Step, incidents};
 #[doc(hidden)]
 pub use process::current_runtime;
 pub use sim_core::{Fault, faults, proptest};
 pub use simulation::Simulation;
+pub use workload::Workload;

@@ -18,33 +18,44 @@ const CASES: &[Case] = &[
         mutant: "sync-without-quorum",
         message: "read version",
         run: |seed| {
-            writes::are_linearizable(seed, &[AwaitReply, Wait(100), Isolate(Leader), Wait(2_500)])
+            writes::writes_are_linearizable(
+                seed,
+                &[AwaitReply, Wait(100), Isolate(Leader), Wait(2_500)],
+            )
         },
     },
     Case {
         property: "an_acknowledged_write_survives",
         mutant: "no-fsync-before-ack",
         message: "is lost",
-        run: |seed| writes::survive(seed, &[AwaitWrite, AwaitReply, PowerLoss(Servers)]),
+        run: |seed| {
+            writes::an_acknowledged_write_survives(
+                seed,
+                &[AwaitWrite, AwaitReply, PowerLoss(Servers)],
+            )
+        },
     },
     Case {
         property: "one_conditional_write_wins",
         mutant: "version-check-ignores-pending-writes",
         message: "a second write won",
-        run: |seed| writes::obey_their_conditions(seed, &[Wait(3_000)]),
+        run: |seed| writes::one_conditional_write_wins(seed, &[Wait(3_000)]),
     },
     Case {
         property: "a_multi_is_all_or_nothing",
         mutant: "multi-ignores-a-failed-check",
         message: "a multi ignored its check",
-        run: |seed| writes::are_atomic(seed, &[Wait(3_000)]),
+        run: |seed| writes::a_multi_is_all_or_nothing(seed, &[Wait(3_000)]),
     },
     Case {
         property: "each_session_is_fifo",
         mutant: "resubmitted-out-of-order",
         message: "not one of",
         run: |seed| {
-            sessions::are_fifo(seed, &[Wait(1_000), AwaitWrite, Crash(Leader), Wait(2_000)])
+            sessions::each_session_is_fifo(
+                seed,
+                &[Wait(1_000), AwaitWrite, Crash(Leader), Wait(2_000)],
+            )
         },
     },
     Case {
@@ -52,7 +63,7 @@ const CASES: &[Case] = &[
         mutant: "ack-before-durable",
         message: "went back",
         run: |seed| {
-            sessions::never_go_back(
+            sessions::a_session_never_reads_back_in_time(
                 seed,
                 &[
                     AwaitReply,
@@ -67,50 +78,50 @@ const CASES: &[Case] = &[
         property: "ephemeral_names_are_unique",
         mutant: "sequence-from-the-number-of-children",
         message: "chosen twice",
-        run: |seed| sessions::own_unique_names(seed, &[Wait(3_000)]),
+        run: |seed| sessions::ephemeral_names_are_unique(seed, &[Wait(3_000)]),
     },
     Case {
         property: "a_session_does_not_end_early",
         mutant: "renewal-ignored",
         message: "after an answer",
-        run: |seed| sessions::last(seed, &[Wait(10_000)]),
+        run: |seed| sessions::a_session_does_not_end_early(seed, &[Wait(10_000)]),
     },
     Case {
         property: "nothing_outlives_its_session",
         mutant: "pending-ephemerals-survive-their-session",
         message: "outlived its session",
-        run: |seed| sessions::end_completely(seed, &[Wait(3_000)]),
+        run: |seed| sessions::nothing_outlives_its_session(seed, &[Wait(3_000)]),
     },
     Case {
         property: "a_watch_fires_before_the_new_data_is_seen",
         mutant: "watch-after-reply",
         message: "before its event",
-        run: |seed| watches::fire_first(seed, &[Wait(3_000)]),
+        run: |seed| watches::a_watch_fires_before_the_new_data_is_seen(seed, &[Wait(3_000)]),
     },
     Case {
         property: "a_data_watch_misses_no_change",
         mutant: "rearmed-data-watch-misses-changes",
         message: "missed a change",
-        run: |seed| watches::notice_data(seed, &[Wait(10_000)]),
+        run: |seed| watches::a_data_watch_misses_no_change(seed, &[Wait(10_000)]),
     },
     Case {
         property: "a_child_watch_misses_no_change",
         mutant: "rearmed-child-watch-misses-changes",
         message: "missed a change",
-        run: |seed| watches::notice_children(seed, &[Wait(10_000)]),
+        run: |seed| watches::a_child_watch_misses_no_change(seed, &[Wait(10_000)]),
     },
     Case {
         property: "a_persistent_watch_misses_no_change",
         mutant: "watch-replay-skips-a-change",
         message: "missed a change",
-        run: |seed| watches::persist(seed, &[Wait(10_000)]),
+        run: |seed| watches::a_persistent_watch_misses_no_change(seed, &[Wait(10_000)]),
     },
     Case {
         property: "a_lock_has_one_holder",
         mutant: "answers-without-a-lease",
         message: "two holders",
         run: |seed| {
-            locks::have_one_holder(
+            locks::a_lock_has_one_holder(
                 seed,
                 &[locks::Outage {
                     includes_leader: false,
@@ -123,7 +134,7 @@ const CASES: &[Case] = &[
         property: "a_dead_holders_lock_is_freed_in_time",
         mutant: "election-restarts-timeouts",
         message: "outlives its holder",
-        run: |seed| locks::are_freed(seed, 5_000, false),
+        run: |seed| locks::a_dead_holders_lock_is_freed_in_time(seed, 5_000, false),
     },
 ];
 

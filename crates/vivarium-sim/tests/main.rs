@@ -22,3 +22,4 @@ mod single_faults;
 #[path = "../examples/worker.rs"]
 #[expect(dead_code, reason = "the example's `main` is not needed")]
 mod worker;
+mod workload;

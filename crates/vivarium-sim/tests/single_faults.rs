@@ -1,7 +1,7 @@
 //! Clients under the faults of the strategy `faults`, one at a time, and a case that this has found.
 
+use crate::consistency::jobs::{SESSION_TIMEOUT, TICK, start};
 use crate::consistency::sessions::take_two_names;
-use crate::consistency::workload::{SESSION_TIMEOUT, TICK, start};
 use proptest::prelude::*;
 use std::cell::RefCell;
 use std::collections::BTreeSet;

@@ -1,6 +1,6 @@
 //! What a lock's holder and its rivals can rely on. These faults are aimed at the holder.
 
-use super::workload::{SESSION_TIMEOUT, TICK, random, start};
+use super::jobs::{SESSION_TIMEOUT, TICK, random, start};
 use futures::StreamExt;
 use proptest::prelude::*;
 use std::cell::RefCell;
@@ -33,7 +33,7 @@ pub(crate) fn outage() -> impl Strategy<Value = Outage> {
 
 /// A lock's holder has lost its connection before another client gets the lock, whichever servers
 /// are cut off or paused.
-pub(crate) fn have_one_holder(seed: u64, outages: &[Outage]) {
+pub(crate) fn a_lock_has_one_holder(seed: u64, outages: &[Outage]) {
     let mut simulation = Simulation::new(seed, LOCK_SERVERS);
     let servers = simulation.connect_string();
     // Each client that has had the lock, and its server. None ever releases it.
@@ -91,7 +91,7 @@ pub(crate) fn have_one_holder(seed: u64, outages: &[Outage]) {
 }
 
 /// Elections do not restart the timeout of a dead client's session.
-pub(crate) fn are_freed(seed: u64, term_ms: u64, pauses: bool) {
+pub(crate) fn a_dead_holders_lock_is_freed_in_time(seed: u64, term_ms: u64, pauses: bool) {
     let depose = if pauses { Fault::Pause } else { Fault::Isolate };
     let term = Duration::from_millis(term_ms);
     let timeout = SESSION_TIMEOUT * 5;

@@ -1,6 +1,6 @@
 //! What one session can rely on, from its first request to its end.
 
-use super::workload::{SESSION_TIMEOUT, Workload, jitter, moving, pause, random, unique};
+use super::jobs::{SESSION_TIMEOUT, jitter, moving, next_burst, random, unique};
 use futures::StreamExt;
 use futures::future::{join, join_all, join3};
 use std::cell::RefCell;
@@ -9,11 +9,11 @@ use std::time::Instant;
 use vivarium_client::{
     Acl, AddWatchMode, Client, CreateMode, Error, ErrorCode, EventKind, runtime,
 };
-use vivarium_sim::Step;
+use vivarium_sim::{Step, Workload};
 
 /// A session's pipelined requests take effect in the order in which it sent them, even across
 /// reconnects.
-pub(crate) fn are_fifo(seed: u64, steps: &[Step]) {
+pub(crate) fn each_session_is_fifo(seed: u64, steps: &[Step]) {
     // The values that each session's znode may hold after the session's requests so far.
     let possible = RefCell::new(BTreeMap::<String, Vec<String>>::new());
     let mut workload = Workload::new(seed, possible);
@@ -61,7 +61,7 @@ pub(crate) fn are_fifo(seed: u64, steps: &[Step]) {
 }
 
 /// At any server, a session reads nothing older than what it has read or written.
-pub(crate) fn never_go_back(seed: u64, steps: &[Step]) {
+pub(crate) fn a_session_never_reads_back_in_time(seed: u64, steps: &[Step]) {
     let mut workload = Workload::new(seed, RefCell::new(BTreeMap::new()));
     for writes in [0, 0, 1, 2] {
         workload.clients(1, async move |client, newest| {
@@ -83,7 +83,7 @@ pub(crate) fn never_go_back(seed: u64, steps: &[Step]) {
 }
 
 /// No two ephemeral sequential znodes ever get the same name, and none outlives its session.
-pub(crate) fn own_unique_names(seed: u64, steps: &[Step]) {
+pub(crate) fn ephemeral_names_are_unique(seed: u64, steps: &[Step]) {
     let mut workload = Workload::new(seed, RefCell::new(BTreeSet::new()));
     workload.clients(3, async |client, names| {
         moving(client, take_two_names(client, names)).await
@@ -118,7 +118,7 @@ pub(crate) async fn take_two_names(
 
 /// After each answer, a session lasts for as long as a client waits for the next: two thirds of its
 /// timeout. Other clients see its end when its ephemeral znode is deleted.
-pub(crate) fn last(seed: u64, steps: &[Step]) {
+pub(crate) fn a_session_does_not_end_early(seed: u64, steps: &[Step]) {
     #[derive(Default)]
     struct Seen {
         answered: BTreeMap<String, Instant>,
@@ -164,16 +164,17 @@ pub(crate) fn last(seed: u64, steps: &[Step]) {
 
 /// Once a session is closed or has expired, it has no ephemeral znode, and none of its writes is
 /// applied.
-pub(crate) fn end_completely(seed: u64, steps: &[Step]) {
+pub(crate) fn nothing_outlives_its_session(seed: u64, steps: &[Step]) {
     let mut workload = Workload::new(seed, RefCell::new(Vec::new()));
     workload.clients(2, async |client, paths| {
+        let burst = next_burst();
         let (path, acl) = (format!("/node/{}", unique()), Acl::open());
         let child = format!("{path}/n-");
         let create = || client.create(&child, b"", CreateMode::EphemeralSequential, &acl);
         let parent = client.create(&path, b"", CreateMode::Persistent, &acl);
         join(parent, create()).await.1?;
         paths.borrow_mut().push(path.clone());
-        pause().await;
+        burst.await;
         let close = async {
             if random(2) == 0 {
                 jitter().await;

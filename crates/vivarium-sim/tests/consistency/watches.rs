@@ -1,16 +1,16 @@
 //! What a client learns from its watches, also while it moves between servers.
 
-use super::workload::{Workload, jitter, moving, pause, random};
+use super::jobs::{jitter, moving, next_burst, random};
 use futures::future::{join, join_all};
 use futures::{FutureExt, StreamExt};
 use std::time::Duration;
 use vivarium_client::{
     Acl, AddWatchMode, Client, CreateMode, Error, EventKind, Watch, WatchedEvent, runtime,
 };
-use vivarium_sim::Step;
+use vivarium_sim::{Step, Workload};
 
 /// A client gets a watch's event before any reply that shows the change.
-pub(crate) fn fire_first(seed: u64, steps: &[Step]) {
+pub(crate) fn a_watch_fires_before_the_new_data_is_seen(seed: u64, steps: &[Step]) {
     let mut workload = Workload::new(seed, ());
     workload.clients(3, async |client, ()| {
         let (reader, path) = (client.repeating_reads(), ["/node", "/other"][random(2)]);
@@ -33,13 +33,14 @@ pub(crate) fn fire_first(seed: u64, steps: &[Step]) {
 
 /// A data watch fires if its znode is created, set or deleted. As in Apache, it may miss a znode
 /// that comes and goes while the client is disconnected.
-pub(crate) fn notice_data(seed: u64, steps: &[Step]) {
+pub(crate) fn a_data_watch_misses_no_change(seed: u64, steps: &[Step]) {
     let mut workload = Workload::new(seed, ());
     workload.clients(2, async |client, ()| change(client).await);
     workload.clients(3, async |client, ()| {
+        let burst = next_burst();
         let (reader, path) = (client.repeating_reads(), any_path());
         let (before, watch) = reader.exists_and_watch(path).await?;
-        pause().await;
+        burst.await;
         moving(client, jitter()).await;
         let after = reader.exists(path).await?;
         if before.map(|it| it.mzxid) != after.map(|it| it.mzxid) {
@@ -52,13 +53,14 @@ pub(crate) fn notice_data(seed: u64, steps: &[Step]) {
 }
 
 /// A child watch fires if a child is created or deleted, or the znode itself is deleted.
-pub(crate) fn notice_children(seed: u64, steps: &[Step]) {
+pub(crate) fn a_child_watch_misses_no_change(seed: u64, steps: &[Step]) {
     let mut workload = Workload::new(seed, ());
     workload.clients(2, async |client, ()| change(client).await);
     workload.clients(3, async |client, ()| {
+        let burst = next_burst();
         let (reader, path) = (client.repeating_reads(), ["/node", "/node/a"][random(2)]);
         let (before, watch) = reader.get_children_and_watch(path).await?;
-        pause().await;
+        burst.await;
         moving(client, jitter()).await;
         if reader.exists(path).await?.map(|it| it.pzxid) != Some(before.stat.pzxid) {
             assert!(fired(watch).is_some(), "a child watch missed a change");
@@ -69,7 +71,7 @@ pub(crate) fn notice_children(seed: u64, steps: &[Step]) {
 }
 
 /// A persistent watch reports each change once and in order, unless it reports a gap.
-pub(crate) fn persist(seed: u64, steps: &[Step]) {
+pub(crate) fn a_persistent_watch_misses_no_change(seed: u64, steps: &[Step]) {
     let mut workload = Workload::new(seed, ());
     workload.clients(2, async |client, ()| {
         client.set_data("/node", b"", None).await.map(drop)
@@ -83,7 +85,7 @@ pub(crate) fn persist(seed: u64, steps: &[Step]) {
             let watch = reader.add_watch(path, mode).await?;
             let first = reader.get_data("/node").await?.stat;
             for _ in 0..3 {
-                pause().await;
+                next_burst().await;
                 moving(client, jitter()).await;
             }
             let last = reader.get_data("/node").await?.stat;

@@ -1,6 +1,6 @@
 //! What all clients together can rely on when they write.
 
-use super::workload::{Workload, jitter, moving, random, unique};
+use super::jobs::{jitter, moving, random, unique};
 use futures::future::join_all;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +10,7 @@ use vivarium_client::{
     Acl, Client, CreateMode, Error, ErrorCode, MultiError, MultiOp, MultiReadOp, PartResponse,
     runtime,
 };
-use vivarium_sim::{Group, Step};
+use vivarium_sim::{Group, Step, Workload};
 
 /// The values of `/node` that clients have seen. Versions name the order of the writes, so there is
 /// no need to search for one.
@@ -38,7 +38,7 @@ impl Versions {
 }
 
 /// Writes, and reads after a `sync`, take effect in one order, which agrees with real time.
-pub(crate) fn are_linearizable(seed: u64, steps: &[Step]) {
+pub(crate) fn writes_are_linearizable(seed: u64, steps: &[Step]) {
     let mut workload = Workload::new(seed, Versions::default());
     workload.clients(2, async |client, versions| {
         let (newest, value) = (versions.newest(), unique().into_bytes());
@@ -62,7 +62,7 @@ pub(crate) fn are_linearizable(seed: u64, steps: &[Step]) {
 }
 
 /// An acknowledged write survives, even a power cut of all servers. No write is applied twice.
-pub(crate) fn survive(seed: u64, steps: &[Step]) {
+pub(crate) fn an_acknowledged_write_survives(seed: u64, steps: &[Step]) {
     let mut workload = Workload::new(seed, RefCell::new(Vec::new()));
     workload.at_each_server(async |client, acknowledged| {
         let (name, mode) = (unique(), CreateMode::PersistentSequential);
@@ -88,7 +88,7 @@ pub(crate) fn survive(seed: u64, steps: &[Step]) {
 }
 
 /// Of the writes that expect one version, one wins. Another is refused only once that has happened.
-pub(crate) fn obey_their_conditions(seed: u64, steps: &[Step]) {
+pub(crate) fn one_conditional_write_wins(seed: u64, steps: &[Step]) {
     let mut workload = Workload::new(seed, (Versions::default(), Refusals::default()));
     workload.clients(2, async |client, (versions, refusals)| {
         compare_and_set(client, versions, refusals).await
@@ -137,7 +137,7 @@ async fn compare_and_set(
 }
 
 /// A multi changes both of its znodes, or neither.
-pub(crate) fn are_atomic(seed: u64, steps: &[Step]) {
+pub(crate) fn a_multi_is_all_or_nothing(seed: u64, steps: &[Step]) {
     let mut workload = Workload::new(seed, ());
     workload.clients(2, async |client, ()| {
         let multi = async |checked: &str| {
