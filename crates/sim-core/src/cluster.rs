@@ -282,7 +282,7 @@ impl<M: Checkable> Cluster<M> {
     /// nodes at once, restarts them, and checks that each has every committed command. Returns the
     /// state that they agree on.
     pub fn settle(&mut self) -> &M {
-        self.require(self.oracle.check_snapshot());
+        self.require(self.oracle.check_snapshot_while_applying());
         let deadline = self.environment.now() + self.recovery_max;
         let plan = "settle: all faults end, and then all nodes lose power once";
         self.record_as(Shown::Always, plan.into());
@@ -299,7 +299,7 @@ impl<M: Checkable> Cluster<M> {
                 .collect();
             self.run_until(deadline, |cluster| cluster.pending.is_empty());
             if reads.iter().all(|id| *self.outcome(*id) == Outcome::Done) {
-                self.require(self.oracle.check_snapshot());
+                self.require(self.oracle.check_snapshot_while_applying());
                 return &self.oracle.model;
             }
         }

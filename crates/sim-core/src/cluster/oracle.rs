@@ -173,13 +173,11 @@ impl<M: Checkable> Oracle<M> {
 
     /// Compares a state with that after the first `count` commands.
     pub(super) fn check_earlier_state(&self, node: usize, state: &M, count: usize) -> Check {
-        let mut replayed = M::default();
+        let replayed;
         let expected = if count == self.history.len() {
             &self.model
         } else {
-            for entry in &self.history[..count] {
-                replayed.apply_with(entry.command.clone(), entry.context);
-            }
+            replayed = applied(M::default(), &self.history[..count]);
             &replayed
         };
         if state != expected {
@@ -194,18 +192,23 @@ impl<M: Checkable> Oracle<M> {
     /// Checks that the current state survives a snapshot, whether or not a node happens to load
     /// one.
     pub(super) fn check_snapshot(&self) -> Check {
-        let mut restored = M::default();
-        for piece in self.model.save() {
-            let result = restored.restore(&piece);
-            result.map_err(|error| format!("snapshot: it cannot be restored: {error}"))?;
-        }
-        if restored != self.model {
-            return Err(format!(
-                "snapshot: the state\n  {:?}\nwas restored as\n  {restored:?}",
-                self.model
-            ));
-        }
-        Ok(())
+        check_pieces(&self.model, self.model.save())
+    }
+
+    /// Also applies commands between `save` and the taking of its pieces, as a node does. This
+    /// replays the history, which would take quadratic time at every snapshot.
+    pub(super) fn check_snapshot_while_applying(&self) -> Check {
+        self.check_snapshot()?;
+        let (earlier, later) = self.history.split_at(self.history.len() / 2);
+        let [saved, live] = [(); 2].map(|()| applied(M::default(), earlier));
+        let pieces = live.save();
+        let _live = applied(live, later);
+        check_pieces(&saved, pieces).map_err(|seen| {
+            format!(
+                "{seen}\nMore commands were applied before its pieces were taken, so the iterator from \
+                 `save` must own its data. If it does, `apply` is not deterministic, or the snapshot loses something."
+            )
+        })
     }
 
     fn extend(&mut self, id: RequestId, context: Context) -> Check {
@@ -268,6 +271,27 @@ impl<M: Checkable> Oracle<M> {
             self.model
         ))
     }
+}
+
+fn applied<M: Checkable>(mut state: M, entries: &[Entry<M>]) -> M {
+    for entry in entries {
+        state.apply_with(entry.command.clone(), entry.context);
+    }
+    state
+}
+
+fn check_pieces<M: Checkable>(saved: &M, pieces: impl Iterator<Item = Vec<u8>>) -> Check {
+    let mut restored = M::default();
+    for piece in pieces {
+        let result = restored.restore(&piece);
+        result.map_err(|error| format!("snapshot: it cannot be restored: {error}"))?;
+    }
+    if restored != *saved {
+        return Err(format!(
+            "snapshot: the state\n  {saved:?}\nwas restored as\n  {restored:?}"
+        ));
+    }
+    Ok(())
 }
 
 const CAUSES: &str = "Either `apply` is not deterministic, a snapshot or an encoded command loses something, or an upgrade changes the state.";

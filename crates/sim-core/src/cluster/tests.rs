@@ -1,6 +1,8 @@
 mod cancellations;
 mod digests;
+mod expiry;
 mod large_states;
+mod live_state;
 mod membership;
 mod properties;
 mod protections;

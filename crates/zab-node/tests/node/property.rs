@@ -11,10 +11,12 @@ proptest! {
         cluster.always("there is one key", |map| map.0.len() <= 1);
         let mut requests = Vec::new();
         for (step, fault) in faults.into_iter().enumerate() {
-            let owner = format!("client {step}");
-            let (key, value) = ("lock".into(), owner.clone());
-            let id = cluster.submit(step % 3, Command::Create { key, value });
-            requests.push((id, owner));
+            for client in 0..10 {
+                let owner = format!("client {step}.{client}");
+                let (key, value) = ("lock".into(), owner.clone());
+                let id = cluster.submit(client % 3, Command::Create { key, value });
+                requests.push((id, owner));
+            }
             cluster.inflict(fault);
             cluster.run_for(ms(500));
         }
