@@ -12,6 +12,8 @@ use wal::{BlockingLog, EntryQueue, LogError, Position, Replay};
 /// Dropping the log syncs it and ignores errors; call [`Log::sync`] to see them. After a disk
 /// error, every call fails until the log is dropped and opened again. Entries that were not synced
 /// may then be present or not, but never with a gap.
+///
+/// Drop the log before you delete its directory, or it copies its open files back.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Log {

@@ -137,9 +137,9 @@ impl Log {
                 "{zxid:?} after {last:?}"
             );
             self.segments.push(zxid);
+            self.bytes += cost(record);
             last = zxid;
         }
-        self.bytes += total_cost(&batch);
         self.batches.push_back((last, batch));
     }
 
@@ -179,11 +179,17 @@ impl Log {
         zk_types::mutant!("window-trimmed-by-half", target = bytes_max / 2);
         let mut emptied = 0;
         for (_, batch) in &mut self.batches {
-            let count = count_reaching(batch, self.bytes.saturating_sub(target));
-            let dropped = &batch[..count.min(batch.count_upto(upto))];
+            let mut count = 0;
+            for record in &batch[..batch.count_upto(upto)] {
+                if self.bytes <= target {
+                    break;
+                }
+                self.bytes -= cost(record);
+                count += 1;
+            }
+            let dropped = &batch[..count];
             let Some(last) = dropped.last() else { break };
             (self.start, self.start_chain) = (last.zxid, last.chain);
-            self.bytes -= total_cost(dropped);
             // These records are cold, and dropping them incurs one cache miss after another.
             // Reading them first overlaps the misses.
             let holders: usize = dropped.iter().map(holders).sum();

@@ -199,7 +199,9 @@ impl<M: StateMachine<Command: Clone>> Driver<'_, M> {
                 self.step(Input::ShutDown);
             }
         }
-        self.step(Input::Timeout);
+        if deadline.is_some_and(|at| at <= self.clock.now()) {
+            self.step(Input::Timeout);
+        }
         self.step(Input::BatchEnd);
         self.channels.status.update(self.clock.now(), &self.node);
         Ok(())

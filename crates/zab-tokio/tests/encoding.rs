@@ -61,6 +61,9 @@ fn a_subscriber_with_a_small_stack_gets_the_deepest_command() {
             (command, depth) = (*next, depth + 1);
         }
         assert_eq!(depth, 2_048);
+        node.shutdown().await.unwrap();
+        let node = cluster.builder(0).start::<Sink>().await.unwrap();
+        node.submit(Command::End).await.unwrap();
     };
     let thread = std::thread::Builder::new().stack_size(512 << 10);
     thread.spawn(|| run(test)).unwrap().join().unwrap();

@@ -109,8 +109,10 @@ fn run(arguments: &[String]) -> io::Result<()> {
     let rate = entries / start.elapsed().as_secs_f64();
     let syncs_each = (syncs::count() - syncs_before) as f64 / entries;
     println!("{rate:.0} {syncs_each:.4}");
-    if let System::Okaywal(log) = system {
-        log.shutdown()?;
+    match system {
+        System::Okaywal(log) => log.shutdown()?,
+        // A log that is still open would copy its deleted files back.
+        log => drop(log),
     }
     fs::remove_dir_all(directory)
 }

@@ -553,9 +553,12 @@ impl Stream {
             Handshake::Unsent => room,
             Handshake::Sent | Handshake::Acked | Handshake::Serving => room.min(self.pacer.room()),
         };
-        records.truncate(log::count_reaching(&records, room).max(1));
+        let mut bytes = log::total_cost(&records);
+        if bytes > room {
+            records.truncate(log::count_reaching(&records, room).max(1));
+            bytes = log::total_cost(&records);
+        }
         self.sent = records.last_record().zxid;
-        let bytes = log::total_cost(&records);
         self.in_flight_bytes += bytes;
         self.pacer.on_sent(bytes, now);
         self.in_flight.extend(records.iter().map(|record| InFlight {

@@ -356,15 +356,11 @@ fn distant_servers() -> [Case; 2] {
 
 /// Each of our replication libraries, beside the systems of `protocol-bench` that do the same job.
 fn libraries() -> Vec<Case> {
-    let rows = |systems: &[(Product, &'static str)], goals: &'static [Goal]| {
+    let rows = |name: &str, systems: &[(Product, &'static str)], goals: &'static [Goal]| {
         [1, 64, 4_096].map(|in_flight| {
             let systems = BTreeMap::from_iter(systems.iter().copied());
             let products: Vec<_> = systems.keys().copied().collect();
-            let name = format!(
-                "{} in memory, {} in flight",
-                systems[&Vivarium],
-                grouped(in_flight)
-            );
+            let name = format!("{name}, {} in flight", grouped(in_flight));
             Case::custom(name, &products, move |bench, product| {
                 protocol::replicate(bench, systems[&product], in_flight)
             })
@@ -375,6 +371,7 @@ fn libraries() -> Vec<Case> {
         })
     };
     let core = rows(
+        "zab-core in memory",
         &[
             (Vivarium, "zab-core"),
             (RaftRs, "raft-rs"),
@@ -382,11 +379,26 @@ fn libraries() -> Vec<Case> {
         ],
         &[Better(RaftRs, PerCpuSecond, 1.5)],
     );
-    let node = rows(
-        &[(Vivarium, "zab-node"), (RaftRs, "raft-rs-encoded")],
-        &[Better(RaftRs, PerCpuSecond, 0.7)],
-    );
-    core.into_iter().chain(node).collect()
+    let node = [
+        (
+            "zab-node in memory, strings",
+            "zab-node-once-strings",
+            "raft-rs-strings",
+        ),
+        (
+            "zab-node in memory, byte vector",
+            "zab-node-once-vectors",
+            "raft-rs-vectors",
+        ),
+    ]
+    .map(|(name, ours, theirs)| {
+        rows(
+            name,
+            &[(Vivarium, ours), (RaftRs, theirs)],
+            &[Better(RaftRs, PerCpuSecond, 0.7)],
+        )
+    });
+    core.into_iter().chain(node.into_iter().flatten()).collect()
 }
 
 /// `wal-fs` beside okaywal.
@@ -428,7 +440,7 @@ fn clients() -> [Case; 2] {
     })
 }
 
-fn instruction_counts(options: &Options) -> [Case; 6] {
+fn instruction_counts(options: &Options) -> [Case; 7] {
     let mode = if options.save_instructions {
         Mode::Save
     } else {
@@ -439,8 +451,9 @@ fn instruction_counts(options: &Options) -> [Case; 6] {
         HotPath::ServerReads,
         HotPath::Library("zab-core", 1),
         HotPath::Library("zab-core", 64),
-        HotPath::Library("zab-node", 1),
-        HotPath::Library("zab-node", 64),
+        HotPath::Library("zab-node-once-strings", 1),
+        HotPath::Library("zab-node-once-strings", 64),
+        HotPath::Library("zab-node-once-vectors", 64),
     ]
     .map(|path| {
         Case::custom(format!("instructions: {path}"), &[Vivarium], move |_, _| {
