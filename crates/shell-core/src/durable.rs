@@ -9,6 +9,8 @@ use std::path::Path;
 pub fn replace(path: &Path, bytes: &[u8], permissions: &Permissions) -> io::Result<()> {
     let mut temporary = path.as_os_str().to_owned();
     temporary.push(".tmp");
+    // What a crash has left may be read-only. If it cannot be removed, opening it says why.
+    let _ = fs::remove_file(&temporary);
     let mut options = OpenOptions::new();
     let options = options.write(true).create(true).truncate(true).mode(0o600);
     let mut file = options.open(&temporary)?;
@@ -17,6 +19,12 @@ pub fn replace(path: &Path, bytes: &[u8], permissions: &Permissions) -> io::Resu
     file.sync_all()?;
     fs::rename(&temporary, path)?;
     sync_directory_of(path)
+}
+
+/// Whether the name exists as a link, pipe, device or directory. A rename would replace the name
+/// itself, and nothing would arrive where it leads.
+pub fn is_special(path: &Path) -> bool {
+    fs::symlink_metadata(path).is_ok_and(|found| !found.is_file())
 }
 
 /// Makes the creation, renaming or removal of a file durable.

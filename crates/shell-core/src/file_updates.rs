@@ -20,13 +20,15 @@ pub struct FileJob {
     pub(crate) written: WrittenFiles,
 }
 
-/// The updates that have succeeded, until the replica hears of them. A stopping shell closes its
-/// queue first, so their outcomes never arrive there.
+/// The updates that have run, each with its error, until the replica hears of them. A stopping
+/// shell closes its queue first, so their outcomes never arrive there.
 #[derive(Clone, Default)]
-pub(crate) struct WrittenFiles(Arc<Mutex<Vec<FileTicket>>>);
+pub(crate) struct WrittenFiles(Arc<Mutex<Outcomes>>);
+
+type Outcomes = Vec<(FileTicket, Option<String>)>;
 
 impl WrittenFiles {
-    pub(crate) fn tickets(&self) -> MutexGuard<'_, Vec<FileTicket>> {
+    pub(crate) fn outcomes(&self) -> MutexGuard<'_, Outcomes> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -42,9 +44,8 @@ impl FileJob {
     /// Changes the file. This blocks until the disk has synced.
     pub fn run(self) -> FileOutcome {
         let (ticket, result) = (self.ticket, (self.writer)(&self.update));
-        if result.is_ok() {
-            self.written.tickets().push(ticket);
-        }
+        let why = result.as_ref().err().map(ToString::to_string);
+        self.written.outcomes().push((ticket, why));
         FileOutcome { ticket, result }
     }
 

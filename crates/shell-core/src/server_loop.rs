@@ -308,7 +308,7 @@ impl<I: Io> ServerLoop<I> {
 
     /// Handles the result of [`Io::update_file`].
     pub fn file_updated(&mut self, FileOutcome { ticket, result }: FileOutcome) {
-        self.written.tickets().retain(|it| *it != ticket);
+        self.written.outcomes().retain(|(it, _)| *it != ticket);
         let why = result.err().map(|error| error.to_string());
         let outcome = why.as_deref().map_or(Ok(()), Err);
         self.step(Input::FileUpdated { ticket, outcome });

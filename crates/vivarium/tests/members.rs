@@ -80,6 +80,52 @@ fn a_reconfiguration_that_drops_the_client_address_is_logged() {
     server.stop();
 }
 
+/// A sole voter without `myid`, its config file, and the line of an observer for it.
+fn sole_voter(home: &TestDir) -> (Process, String, String) {
+    let [quorum, election, second, third, client] = free_ports();
+    let config = home.standalone(&format!(
+        "standaloneEnabled=false\nreconfigEnabled=true\nskipACL=yes\n\
+         server.1=127.0.0.1:{quorum}:{election}\n"
+    ));
+    let observer = format!("server.2=127.0.0.1:{second}:{third}:observer;{client}");
+    (Process::serve(&config), config, observer)
+}
+
+#[test]
+fn a_server_without_myid_starts_again_after_its_ensemble_has_grown() {
+    let home = TestDir::new();
+    let (mut server, config, observer) = sole_voter(&home);
+    shell_ok(
+        &server.address(),
+        &["--wait", "reconfig", "-add", &observer],
+    );
+    server.stop();
+    let server = Process::serve(&config);
+    assert!(shell_ok(&server.address(), &["--wait", "config"]).contains("server.2"));
+}
+
+#[test]
+fn a_rewrite_that_a_stop_abandons_is_logged() {
+    let home = TestDir::new();
+    let (mut server, config, observer) = sole_voter(&home);
+    // Reading a pipe hangs as a bad disk does. Opening it waits for the server to begin.
+    std::fs::remove_file(&config).unwrap();
+    assert!(
+        std::process::Command::new("mkfifo")
+            .arg(&config)
+            .status()
+            .unwrap()
+            .success()
+    );
+    shell_ok(
+        &server.address(),
+        &["--wait", "reconfig", "-add", &observer],
+    );
+    let _pipe = std::fs::File::create(&config).unwrap();
+    server.stop();
+    server.wait_for_log("stopped before the disk had finished rewriting");
+}
+
 #[test]
 fn a_reconfiguration_moves_the_client_port() {
     let home = TestDir::new();

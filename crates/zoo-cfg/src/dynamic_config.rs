@@ -6,13 +6,15 @@
 
 use crate::files::read_file;
 use crate::listen_host::{is_empty_host, with_client_hosts};
-use crate::{Property, decode, parse_properties};
+use crate::properties::{edit, escape};
+use crate::text::trim;
+use crate::{Property, parse_properties};
 use std::fs;
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 use zk_types::{ClientAddress, Member, Membership, ServerId, is_wildcard_host};
 
-pub use shell_core::durable::{replace, sync_directory_of};
+pub use shell_core::durable::{is_special, replace, sync_directory_of};
 
 /// The key under which a non-member keeps its own `server.N` line in `zoo.cfg`. The line cannot go
 /// in the dynamic file, because scripts treat every server in that file as a member.
@@ -27,8 +29,10 @@ pub fn write_members(
 ) -> io::Result<()> {
     let dynamic = with_suffix(file, &format!(".dynamic.{:x}", members.version()));
     let dynamic = std::path::absolute(dynamic)?;
+    let name = dynamic.to_str();
+    let name = name.ok_or_else(|| io::Error::other("the name of its directory is not UTF-8"))?;
     let before = read_file(file)?;
-    let properties = parse_properties(&before).map_err(io::Error::other)?;
+    let properties = trimmed_properties(&before)?;
     // The file may have passwords.
     let permissions = fs::metadata(file)?.permissions();
     let mut former = former_line(&properties, me);
@@ -49,26 +53,39 @@ pub fn write_members(
         .filter(must_move)
         .map(|one| one.line)
         .collect();
-    // Convert UTF-16 first, because the appended lines are UTF-8.
-    let text = decode(&before).map_or(before, String::into_bytes);
-    let mut after = without_properties(&text, &moved);
-    if after.last().is_some_and(|byte| *byte != b'\n') {
-        after.push(b'\n');
-    }
+    let has = |key| (properties.iter()).any(|it| it.key == key && !is_empty_host(&it.value));
+    let mut added = Vec::new();
     if let Some(address) = unlisted {
-        let has = |key| (properties.iter()).any(|it| it.key == key && !is_empty_host(&it.value));
         if !has("secureClientPort") {
-            writeln!(after, "secureClientPort={}", address.port)?;
+            added.push(format!("secureClientPort={}", address.port));
         }
         if !has("secureClientPortAddress") && !is_wildcard_host(&address.host) {
-            writeln!(after, "secureClientPortAddress={}", address.host)?;
+            added.push(format!("secureClientPortAddress={}", address.host));
+        }
+    } else if let Some(address) = former.and_then(|former| former.client)
+        && own.is_some_and(|own| own.client.is_none() && own.secure_client.is_none())
+        && !has("secureClientPort")
+    {
+        // The new line has dropped the server's only client port, without which it cannot start.
+        added.push(format!("clientPort={}", address.port));
+        if !is_wildcard_host(&address.host) {
+            added.push(format!("clientPortAddress={}", address.host));
         }
     }
     if let Some(own) = own.filter(|_| !is_member) {
-        writeln!(after, "{NON_MEMBER_KEY}{me}={own}")?;
+        added.push(format!("{NON_MEMBER_KEY}{me}={own}"));
     }
-    writeln!(after, "dynamicConfigFile={}", dynamic.display())?;
-    replace(file, &after, &permissions)
+    added.push(format!("dynamicConfigFile={name}"));
+    replace(file, &edit(&before, &moved, &added), &permissions)
+}
+
+/// The keys and values as a start reads them.
+fn trimmed_properties(file: &[u8]) -> io::Result<Vec<Property>> {
+    let mut properties = parse_properties(file).map_err(io::Error::other)?;
+    for Property { key, value, .. } in &mut properties {
+        (*key, *value) = (trim(key).to_owned(), trim(value).to_owned());
+    }
+    Ok(properties)
 }
 
 fn with_suffix(file: &Path, suffix: &str) -> PathBuf {
@@ -81,12 +98,12 @@ fn with_suffix(file: &Path, suffix: &str) -> PathBuf {
 fn former_line(properties: &[Property], me: ServerId) -> Option<Member> {
     let value = |properties: &[Property], key: &str| {
         let found = properties.iter().rfind(|property| property.key == key);
-        found.map(|property| property.value.trim().to_owned())
+        found.map(|property| property.value.clone())
     };
     let key = format!("server.{me}");
     let line = match value(properties, "dynamicConfigFile") {
         Some(file) => value(
-            &parse_properties(&read_file(Path::new(&file)).ok()?).ok()?,
+            &trimmed_properties(&read_file(Path::new(&file)).ok()?).ok()?,
             &key,
         ),
         None => value(properties, &key),
@@ -106,7 +123,7 @@ fn take_unlisted_tls_port(
     let client = own.and_then(|own| own.client.as_ref());
     let is_listed = own.is_some_and(|own| own.secure_client.is_some());
     let key = properties.iter().rfind(|it| it.key == "secureClientPort");
-    let named = key.and_then(|it| it.value.trim().parse().ok());
+    let named = key.and_then(|it| it.value.parse().ok());
     let tls = former.secure_client.take_if(|tls| {
         !is_listed && client.is_none_or(|it| it.port == tls.port || Some(it.port) == named)
     })?;
@@ -132,34 +149,20 @@ fn must_move(property: &Property, own: [Option<&Member>; 2]) -> bool {
         || has_secure_port && ["secureClientPort", "secureClientPortAddress"].contains(&key)
 }
 
-/// Removes the properties that start at the line numbers in `moved` (from 1), including their
-/// continuation lines.
-fn without_properties(file: &[u8], moved: &[usize]) -> Vec<u8> {
-    let mut kept = Vec::new();
-    let mut is_moved = false;
-    let mut continues = false;
-    for (line, bytes) in (1..).zip(file.split_inclusive(|byte| *byte == b'\n')) {
-        is_moved = moved.contains(&line) || continues && is_moved;
-        if !is_moved {
-            kept.extend_from_slice(bytes);
-        }
-        let text = bytes.trim_ascii_end();
-        let slashes = text.iter().rev().take_while(|byte| **byte == b'\\');
-        continues = slashes.count() % 2 == 1;
-    }
-    kept
-}
-
 /// The members without their version, and without one server, sorted as text.
 fn lines(members: &Membership, left_out: Option<ServerId>) -> String {
     let text = match left_out {
         Some(server) => members.clone().without_member(server).to_string(),
         None => members.to_string(),
     };
-    let mut lines: Vec<&str> = text
+    let mut lines: Vec<String> = text
         .lines()
         .filter(|line| !line.starts_with("version="))
+        .map(|line| escape(line, true))
         .collect();
     lines.sort_unstable();
     lines.join("\n")
 }
+
+#[cfg(test)]
+mod tests;

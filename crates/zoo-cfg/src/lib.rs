@@ -44,6 +44,7 @@ mod sources;
 mod spelling;
 mod storage;
 mod text;
+mod unused_tls;
 mod values;
 
 pub use admin_port::{AdminPort, SuperCertificate};

@@ -247,10 +247,6 @@ pub(super) fn ensemble_or_none(
         0 => Err(config_error(
             "all servers are observers; at least one must be a participant",
         )),
-        1 if observers > 0 && standalone != Some(false) => Err(config_error(
-            "a standalone server cannot have observers; list more participants, or set \
-             standaloneEnabled=false",
-        )),
         1 if observers == 0 && !(standalone == Some(false) && reconfig_enabled) => {
             warnings.push(if standalone == Some(false) {
                 Warning::actionable(

@@ -1,6 +1,7 @@
 //! Java properties files, read as `java.util.Properties` reads them.
 
 use super::text::decode;
+use std::ops::Range;
 
 /// A property, with the number of its first line.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,9 +27,9 @@ pub struct PropertiesError {
 /// # Errors
 /// When a `\u` escape is truncated or not hexadecimal.
 pub fn parse_properties(bytes: &[u8]) -> Result<Vec<Property>, PropertiesError> {
-    let text = decode(bytes).unwrap_or_else(|| bytes.iter().copied().map(char::from).collect());
+    let text = decode(bytes).unwrap_or_else(|| latin_1(bytes));
     let mut properties = Vec::new();
-    for (line, logical) in logical_lines(&text) {
+    for (Range { start: line, .. }, logical) in logical_lines(&text) {
         let (key, value) = split(&logical);
         let unescape = |text| unescape(text).ok_or(PropertiesError { line });
         properties.push(Property {
@@ -40,11 +41,53 @@ pub fn parse_properties(bytes: &[u8]) -> Result<Vec<Property>, PropertiesError> 
     Ok(properties)
 }
 
-/// Lines that are neither blank nor comments, with continuations joined to them.
-fn logical_lines(text: &str) -> Vec<(usize, String)> {
-    let mut logical: Vec<(usize, String)> = Vec::new();
+/// Removes the properties that start at the `removed` lines, and appends `added`, each of which is
+/// `key=value`. A file in ISO-8859-1 stays so, and any other becomes UTF-8.
+pub(crate) fn edit(bytes: &[u8], removed: &[usize], added: &[String]) -> Vec<u8> {
+    let unicode = decode(bytes);
+    let is_unicode = unicode.is_some();
+    let text = unicode.unwrap_or_else(|| latin_1(bytes));
+    let spans = logical_lines(&text).into_iter().map(|(span, _)| span);
+    let removed: Vec<_> = spans.filter(|span| removed.contains(&span.start)).collect();
+    let lines = (1..).zip(natural_lines(text.trim_end_matches(['\r', '\n'])));
+    let kept = lines.filter(|(number, _)| !removed.iter().any(|span| span.contains(number)));
+    let mut text: String = kept.flat_map(|(_, line)| [line, "\n"]).collect();
+    if text.ends_with("\\\n") {
+        // Otherwise the first new line could continue the last value.
+        text.push('\n');
+    }
+    text.extend(added.iter().map(|line| escape(line, is_unicode) + "\n"));
+    if is_unicode {
+        return text.into_bytes();
+    }
+    let byte = |character| u8::try_from(character).expect("the others are escaped");
+    text.chars().map(byte).collect()
+}
+
+/// Escapes only what would not be read back, because scripts also read these files.
+pub(crate) fn escape(line: &str, is_unicode: bool) -> String {
+    let mut escaped = String::new();
+    for character in line.chars() {
+        if character != '\\' && !character.is_control() && (is_unicode || character.is_ascii()) {
+            escaped.push(character);
+        } else {
+            let mut units = [0; 2];
+            let units = character.encode_utf16(&mut units).iter();
+            escaped.extend(units.map(|unit| format!("\\u{unit:04x}")));
+        }
+    }
+    escaped
+}
+
+fn latin_1(bytes: &[u8]) -> String {
+    bytes.iter().copied().map(char::from).collect()
+}
+
+/// Lines that are neither blank nor comments, with continuations joined to them, and their numbers.
+fn logical_lines(text: &str) -> Vec<(Range<usize>, String)> {
+    let mut logical: Vec<(Range<usize>, String)> = Vec::new();
     let mut continues = false;
-    for (index, natural) in natural_lines(text).enumerate() {
+    for (number, natural) in (1..).zip(natural_lines(text)) {
         let content = natural.trim_start_matches(is_white);
         if !continues && (content.is_empty() || content.starts_with(['#', '!'])) {
             continue;
@@ -57,8 +100,11 @@ fn logical_lines(text: &str) -> Vec<(usize, String)> {
             content
         };
         match logical.last_mut() {
-            Some((_, line)) if continues => line.push_str(content),
-            _ => logical.push((index + 1, content.to_owned())),
+            Some((span, line)) if continues => {
+                span.end += 1;
+                line.push_str(content);
+            }
+            _ => logical.push((number..number + 1, content.to_owned())),
         }
         continues = has_continuation;
     }

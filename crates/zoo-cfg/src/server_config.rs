@@ -103,6 +103,15 @@ impl ServerConfig {
         let voters = servers
             .iter()
             .filter(|line| line.role == PeerRole::Participant);
+        // A sole voter bootstraps alone. If its file lists the others as observers by mistake, it
+        // would begin a second ensemble. A dynamic file has the ensemble's own list.
+        let is_meant = standalone == Some(false) || settings.get("dynamicConfigFile").is_some();
+        if !is_meant && voters.clone().map(|line| line.id).eq([me]) {
+            return Err(config_error(
+                "a standalone server cannot have observers; list more participants, or set \
+                 standaloneEnabled=false",
+            ));
+        }
         let voters = voters.filter_map(|voter| entries.iter().find(|one| one.line.id == voter.id));
         replica.members = voters
             .map(|voter| (voter.line.id, voter.member.to_string()))
@@ -260,7 +269,7 @@ fn replica_config(
         },
         snapshot_log_bytes: snapshot_log_bytes(settings, defaults.snapshot_log_bytes, warnings),
         snapshots_kept: snapshots_kept(settings, defaults.snapshots_kept, warnings)?,
-        segment_bytes: segment_bytes(settings).unwrap_or(defaults.segment_bytes),
+        segment_bytes: segment_bytes(settings, warnings).unwrap_or(defaults.segment_bytes),
         four_letter_words: four_letter_words(settings).unwrap_or(defaults.four_letter_words),
         extended_types,
         enforce_quota: settings

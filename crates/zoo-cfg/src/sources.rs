@@ -14,6 +14,7 @@ use crate::peer_auth::peer_auth_rules;
 use crate::session_secrets::session_secrets;
 use crate::settings::redacted;
 use crate::text::{path_syntax_hint, trim};
+use crate::unused_tls::key_store_warnings;
 use crate::values::strict_boolean;
 use crate::{
     AdminPort, AuditSettings, Class, ConfigError, Define, EncryptionSettings, KerberosSettings,
@@ -128,14 +129,15 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
     if let [file] = arguments {
         warnings.extend(env_script_warnings(Path::new(file), &defines));
     }
-    let invalid = |source| LoadError::Config(name.clone(), source);
-    let (mut settings, more) = Settings::resolve(&properties, &defines).map_err(invalid)?;
-    warnings.extend(more);
+    let (mut settings, about_keys) = Settings::resolve(&properties, &defines)
+        .map_err(|error| LoadError::Config(name.clone(), error))?;
+    let invalid = |error| LoadError::Config(name.clone(), with_misspellings(error, &about_keys));
+    warnings.extend_from_slice(&about_keys);
     warnings.extend(check_directories(&mut settings, &holds_data));
     let read = read_file;
     let built = adopt_listed_secure_port(&mut settings, &read)
         .and_then(|()| ServerConfig::build(&settings, &read));
-    let (server, more) = built.map_err(|error| invalid(with_misspellings(error, &warnings)))?;
+    let (server, more) = built.map_err(invalid)?;
     warnings.extend(more);
     let members = if server.servers.is_empty() {
         Membership::default()
@@ -162,7 +164,7 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
         (key, value)
     });
     let defaults = library::defaults();
-    Ok(Configured {
+    let mut configured = Configured {
         server,
         members,
         encryption,
@@ -198,7 +200,10 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
         file: file.collect(),
         system_properties: settings.system_properties(),
         warnings,
-    })
+    };
+    let unused = key_store_warnings(&settings, &configured);
+    configured.warnings.extend(unused);
+    Ok(configured)
 }
 
 /// The client port of the server that a config file describes, with TLS settings if it has no
@@ -225,7 +230,8 @@ fn with_misspellings(error: ConfigError, warnings: &[Warning]) -> ConfigError {
         let meant = warning
             .text
             .strip_suffix("`?")
-            .and_then(|text| text.rsplit_once('`'));
+            .and_then(|text| text.rsplit_once('`'))
+            .or_else(|| warning.text.rsplit_once("prefix; write "));
         meant.is_some_and(|(_, meant)| text.contains(meant))
     };
     match warnings.iter().find(explains) {

@@ -9,10 +9,10 @@ use super::keys::{self, Class, find_key};
 use super::nearest::{nearest, within};
 
 /// The prefixes under which the TLS settings exist.
-const TLS_PREFIXES: [&str; 3] = ["ssl.quorum.", "metricsProvider.ssl.", "ssl."];
+pub(super) const TLS_PREFIXES: [&str; 3] = ["ssl.quorum.", "metricsProvider.ssl.", "ssl."];
 
 /// The TLS settings without their prefix. The table of keys has most of them only as patterns.
-const TLS_SETTINGS: &[&str] = &[
+pub(super) const TLS_SETTINGS: &[&str] = &[
     "keyStore.location",
     "keyStore.password",
     "keyStore.passwordPath",

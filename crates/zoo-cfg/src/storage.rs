@@ -27,9 +27,14 @@ pub(super) fn snapshot_log_bytes(
     }
 }
 
-pub(super) fn segment_bytes(settings: &Settings) -> Option<u64> {
-    let kib = settings.number("preAllocSize").filter(|kib| *kib > 0)?;
-    Some(kib.clamp(64, 4_194_304).unsigned_abs() << 10)
+pub(super) fn segment_bytes(settings: &Settings, warnings: &mut Vec<Warning>) -> Option<u64> {
+    let requested = settings.number("preAllocSize").filter(|kib| *kib > 0)?;
+    let kib = requested.clamp(64, 4_194_304);
+    if kib != requested {
+        let text = format!("preAllocSize={requested} is out of range; using {kib} KiB");
+        warnings.push(Warning::actionable(text));
+    }
+    Some(kib.unsigned_abs() << 10)
 }
 
 /// The number of snapshots to keep. A purge interval of 0 or less keeps as many as possible.

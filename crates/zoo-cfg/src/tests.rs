@@ -375,6 +375,20 @@ fn a_comment_or_quotes_in_a_dynamic_file_are_named() {
 }
 
 #[test]
+fn one_voter_with_an_observer_is_refused_only_at_the_voter() {
+    let file = "dataDir=/d\ninitLimit=1\nsyncLimit=1\nserver.1=a:1:2;3\nserver.2=b:1:2:observer;3";
+    assert!(refusal(file, &[("/d/myid", "1")]).contains("cannot have observers"));
+    assert_eq!(
+        build_with(file, &[("/d/myid", "2")])
+            .unwrap()
+            .0
+            .servers
+            .len(),
+        2
+    );
+}
+
+#[test]
 fn a_removed_client_port_leaves_the_config_file() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("zoo.cfg");
@@ -633,11 +647,6 @@ fn every_invalid_config_has_its_message() {
             alone("server.1=a:1:2:observer"),
             myid,
             "all servers are observers",
-        ),
-        (
-            alone("server.1=a:1:2\nserver.2=b:1:2:observer"),
-            myid,
-            "cannot have observers",
         ),
         (three("initLimit=0"), myid, "initLimit is not set"),
         (three("server.01=d:1:2"), myid, "server 1 is listed twice"),

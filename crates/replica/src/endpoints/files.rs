@@ -29,6 +29,8 @@ struct File {
     retry_at: Option<Instant>,
     /// Consecutive failures.
     failures: u32,
+    /// The last update among them that got a warning.
+    reported: Option<FileUpdate>,
 }
 
 impl Files {
@@ -72,18 +74,25 @@ impl Files {
         let file = &mut self.files[index];
         let (_, update) = file.in_flight.take().expect("it has the ticket");
         let Err(why) = outcome else {
-            file.failures = 0;
+            (file.failures, file.reported) = (0, None);
             self.write(index, outputs);
             return Some(update);
         };
-        // The operator of a read-only file may have made the change by hand.
-        let is_moot =
-            matches!(&update, FileUpdate::Members { members, .. } if stored.has_lines(members));
-        if file.failures == 0 && !is_moot {
-            let (update, why) = (update.clone(), why.into());
+        // The warning is about the newest content, because the server may stop before its retry.
+        let update = file.waiting.get_or_insert(update).clone();
+        let is_news = if let FileUpdate::Members { members, .. } = &update {
+            let was_reported = matches!(&file.reported,
+                Some(FileUpdate::Members { members: last, .. }) if last.iter().eq(members.iter()));
+            // The operator of a read-only file may have made the change by hand.
+            !was_reported && !stored.has_lines(members)
+        } else {
+            file.reported.is_none()
+        };
+        if is_news {
+            file.reported = Some(update.clone());
+            let why = why.into();
             outputs.push_back(Output::Notice(Notice::FileNotUpdated { update, why }));
         }
-        file.waiting.get_or_insert(update);
         file.retry_at = Some(now + self.tick * (1 << file.failures.min(DOUBLINGS_MAX)));
         file.failures = file.failures.saturating_add(1);
         None

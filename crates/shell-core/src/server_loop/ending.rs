@@ -1,9 +1,11 @@
 //! The one way in which a server ends, whether it is stopped, fails, panics or loses its runtime.
 
 use super::ServerLoop;
+use crate::event::ServerEvent;
 use crate::failure::{Interruption, ServerFailure};
 use crate::io::Io;
 use crate::reporter::Reporter;
+use replica::Notice;
 use replica::io::{Input, Output};
 use std::ops::{Deref, DerefMut};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -52,10 +54,10 @@ impl<I: Io> Drop for Running<I> {
         };
         server.hang_up();
         // The sink goes last, because an owner may learn of the end from a channel that it holds.
-        let reporter = mem::replace(&mut server.reporter, Reporter::new(drop));
+        let mut reporter = mem::replace(&mut server.reporter, Reporter::new(drop));
         let freed = catch_unwind(AssertUnwindSafe(|| {
             if outcome.is_ok() {
-                return server.finish_files();
+                return server.finish_files(&mut reporter);
             }
             let _replica = { server }.replica;
             if matches!(outcome, Err(ServerFailure::Panicked)) {
@@ -95,19 +97,21 @@ impl<I: Io> ServerLoop<I> {
 
     /// Waits for the file updates in progress, and runs those that are queued behind them.
     /// Otherwise a stop just after two quick reconfigurations leaves the older list in the file.
-    fn finish_files(mut self) {
+    fn finish_files(mut self, reporter: &mut Reporter) {
         drop(self.io);
         let Some(write) = self.file_writer else {
             return;
         };
-        for ticket in self.written.tickets().drain(..) {
-            let outcome = Ok(());
+        let mut outcomes = mem::take(&mut *self.written.outcomes());
+        while let Some((ticket, why)) = outcomes.pop() {
+            let outcome = why.as_deref().map_or(Ok(()), Err);
             let input = Input::FileUpdated { ticket, outcome };
             self.replica.step(self.now, self.wall, input);
             while let Some(output) = self.replica.poll_vectored() {
-                if let Output::UpdateFile { update, .. } = output {
-                    // As after a crash, the next start finds the change in the log.
-                    let _ = write(&update);
+                if let Output::UpdateFile { ticket, update } = output {
+                    outcomes.push((ticket, write(&update).err().map(|it| it.to_string())));
+                } else if let Output::Notice(notice @ Notice::FileNotUpdated { .. }) = output {
+                    reporter.report(ServerEvent::Replica(notice));
                 }
             }
         }

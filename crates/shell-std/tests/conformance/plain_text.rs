@@ -199,10 +199,15 @@ pub(super) async fn a_stop_writes_the_members_that_wait_behind_a_slow_write(shel
     let (written, updates) = mpsc::channel();
     let disk = Arc::new(tokio::sync::Mutex::new(()));
     let stall = Arc::clone(&disk).lock_owned().await;
+    let (unwritable, (logged, log)) = (last.line(1), mpsc::channel());
+    settings.events = Box::new(move |event| _ = logged.send(event.to_string()));
     settings.file_writer = Some(Arc::new(move |update| {
         if let FileUpdate::Members { members, .. } = update {
             let _disk = disk.blocking_lock();
             let _ = written.send(members.to_string());
+            if members.to_string().starts_with(&unwritable) {
+                return Err(std::io::Error::other("the volume is gone"));
+            }
         }
         Ok(())
     }));
@@ -217,6 +222,7 @@ pub(super) async fn a_stop_writes_the_members_that_wait_behind_a_slow_write(shel
     server.outcome.recv().unwrap().unwrap();
     let stored = updates.try_iter().last().unwrap();
     assert!(stored.starts_with(&last.line(1)), "{stored}");
+    assert!(log.try_iter().any(|line| line.contains("volume is gone")));
 }
 
 pub(super) async fn an_ensemble_replicates_and_survives_the_loss_of_a_server(shell: Shell) {

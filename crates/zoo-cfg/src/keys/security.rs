@@ -309,7 +309,7 @@ pub(super) const AUDIT: Topic = Topic {
             "audit.file",
             Reads::Text,
             "standard error",
-            "Audit log file. It is rotated at 10 MiB, keeping `FILE.1` to `FILE.10`.",
+            "Audit log file. Unless it is a link, pipe or device, it is rotated at 10 MiB, keeping `FILE.1` to `FILE.10`.",
         ),
         property(
             "audit.format",

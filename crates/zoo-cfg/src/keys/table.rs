@@ -233,6 +233,7 @@ pub(super) const WITHOUT_EFFECT: &[KeyGroup] = &[
             "serverCnxnFactory",
             "serverCnxnSocket",
             "ssl.sslProvider",
+            "ssl.quorum.sslProvider",
             "nio.*",
             "netty.*",
             "intBufferStartingSizeBytes",

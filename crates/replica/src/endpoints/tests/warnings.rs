@@ -24,6 +24,23 @@ impl Server {
         }
         warnings
     }
+
+    /// Fails the writes of the members, and counts the warnings that give the cause.
+    fn causes_of_failed_writes(&mut self) -> usize {
+        for output in core::mem::take(&mut self.outputs) {
+            if let Output::UpdateFile {
+                ticket,
+                update: FileUpdate::Members { .. },
+            } = output
+            {
+                self.endpoints
+                    .on_file_updated(Instant::ZERO, ticket, NO_FILE);
+            }
+        }
+        core::iter::from_fn(|| self.endpoints.poll_output())
+            .filter(|output| matches!(output, Output::Notice(Notice::FileNotUpdated { .. })))
+            .count()
+    }
 }
 
 const NO_FILE: Result<(), &str> = Err("no file");
@@ -93,27 +110,26 @@ fn a_wiped_server_warns_only_of_the_members_that_it_serves_with() {
 }
 
 #[test]
+fn the_cause_of_a_failed_write_is_reported_once_for_each_new_list() {
+    let file = list(&["a"], 0);
+    let mut server = Server::start(&file, &file).serving(&file);
+    let changes = [
+        (&["a"][..], 0),
+        (&["a", "b"], 1),
+        (&["a", "b"], 0),
+        (&["a", "b", "c"], 1),
+    ];
+    for (version, (hosts, warnings)) in (7..).zip(changes) {
+        server.commit(&list(hosts, version));
+        assert_eq!(server.causes_of_failed_writes(), warnings, "{version}");
+    }
+}
+
+#[test]
 fn a_failed_write_is_not_reported_if_the_file_was_corrected_by_hand() {
     let log = list(&["a", "b"], 7);
     for (hosts, warns) in [(&["a", "b"][..], false), (&["a", "b", "c"], true)] {
         let mut server = Server::start(&list(hosts, 0), &log).serving(&log);
-        let mut outputs = VecDeque::from(core::mem::take(&mut server.outputs));
-        let mut has_warned = false;
-        while let Some(output) = outputs
-            .pop_front()
-            .or_else(|| server.endpoints.poll_output())
-        {
-            has_warned |= matches!(output, Output::Notice(Notice::FileNotUpdated { .. }));
-            if let Output::UpdateFile {
-                ticket,
-                update: FileUpdate::Members { .. },
-            } = output
-            {
-                server
-                    .endpoints
-                    .on_file_updated(Instant::ZERO, ticket, NO_FILE);
-            }
-        }
-        assert_eq!(has_warned, warns);
+        assert_eq!(server.causes_of_failed_writes(), usize::from(warns));
     }
 }
