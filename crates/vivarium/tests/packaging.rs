@@ -76,6 +76,14 @@ fn zk_server_starts_shows_and_stops_a_server() {
     let (code, out, _) = zk_server("start");
     assert_eq!(code, 1);
     assert!(out.contains("already running as process"), "{out}");
+    let pid = std::fs::read_to_string(home.data().join("zookeeper_server.pid")).unwrap();
+    let group = Command::new("bash")
+        .args(["-c", &format!("kill -0 -- -{pid}")])
+        .status();
+    assert!(
+        group.unwrap().success(),
+        "the caller's Ctrl-C would reach it"
+    );
     let address = format!("127.0.0.1:{port}");
     let cli = script(
         "bin/zkCli.sh",

@@ -84,7 +84,10 @@ start() {
     mkdir -p "$data" "$logs"
     log=$logs/${ZOO_LOG_FILE:-zookeeper.out}
     case $file in /*) ;; *) file=$PWD/$file ;; esac
+    # In a process group of its own, the server gets no Ctrl-C that is meant for the calling script.
+    set -m
     nohup "$program" serve "$file" >>"$log" 2>&1 </dev/null &
+    set +m
     pid=$!
     echo "$pid" >"$pid_file"
     sleep 1
