@@ -62,6 +62,9 @@ pub struct InspectOptions {
     /// The server's dataLogDir, if it has one
     #[arg(long, value_name = "DIR")]
     pub(crate) log_dir: Option<PathBuf>,
+    /// Also show the znodes' values, escaped
+    #[arg(long)]
+    pub(crate) data: bool,
     /// Print one JSON object per transaction, znode or session
     #[arg(long)]
     pub(crate) json: bool,

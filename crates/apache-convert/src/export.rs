@@ -1,7 +1,9 @@
 //! `vivarium export`: converts a server's data to an Apache ZooKeeper `dataDir`.
 
 use super::MoveError;
-use super::new_directory::{NewDirectory, create_directory, create_file, sync_directory};
+use super::new_directory::{
+    NewDirectory, create_directory, create_file, sync_directory, sync_with_parents,
+};
 use crate::arguments::ExportArguments;
 use apache_files::{Compression, FileName, OPEN_ACCESS, SnapshotWriter};
 use replica::{ReadStateError, StoredState};
@@ -51,7 +53,7 @@ pub fn export(arguments: &ExportArguments, log: Log) -> Result<(), MoveError> {
     let tree = &mut state.tree;
     tree.set_config(b"", Zxid::ZERO, WallTime(0), &mut |_| {});
 
-    let myid = read_myid(&arguments.from.join("myid"))?;
+    let myid = crate::import::myid_text(&arguments.from.join("myid"))?;
 
     let _lock = claim(&arguments.to, log)?;
     let data = NewDirectory::create(&arguments.to)?;
@@ -70,7 +72,8 @@ pub fn export(arguments: &ExportArguments, log: Log) -> Result<(), MoveError> {
     sync_directory(&unfinished)?;
     sync_directory(data.path())?;
     replace_placeholder(&unfinished, &finished).map_err(MoveError::file("rename", &unfinished))?;
-    data.keep()?;
+    sync_with_parents(data.path())?;
+    data.keep();
     log.info(format_args!(
         "{} nodes and {} sessions up to zxid {last} are in {}",
         state.tree.node_count(),
@@ -92,14 +95,6 @@ fn replace_placeholder(directory: &Path, placeholder: &Path) -> io::Result<()> {
     }
     fs::remove_file(placeholder)?;
     fs::rename(directory, placeholder)
-}
-
-/// A standalone server needs no `myid`.
-fn read_myid(path: &Path) -> Result<Option<String>, MoveError> {
-    match fs::read_to_string(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        text => text.map(Some).map_err(MoveError::file("read", path)),
-    }
 }
 
 /// Creates the directory, and locks it against another export. Empties it if it holds an

@@ -59,7 +59,9 @@ pub enum MoveError {
         why: Unusable,
     },
     /// The target directory is not empty.
-    #[error("{0} is not empty; choose a new directory")]
+    #[error(
+        "{0} is not empty; choose a new directory, or empty it if it is from an earlier attempt"
+    )]
     NotEmpty(PathBuf),
     /// An import beside Apache's data would replace a server's data.
     #[error(

@@ -8,7 +8,7 @@ use super::{MoveError, beside, history, owner};
 use crate::arguments::ImportArguments;
 use replica::StoredState;
 use std::fs;
-use std::io::{ErrorKind, Write};
+use std::io::{self, ErrorKind, Read, Write};
 use std::path::Path;
 use vivarium_log::Log;
 use wal::{DataIdentity, Wal};
@@ -19,7 +19,7 @@ use zk_types::{Epoch, ServerId, Zxid};
 const STAGED: &str = "vivarium-1.part";
 
 /// Reads the old files to the end before it writes the first new file. If it is interrupted,
-/// no server starts on the new directory, and the command can be repeated. If the new directory is
+/// no server starts on a part of the data, and the command can be repeated. If the new directory is
 /// the old one, it converts beside Apache's data.
 ///
 /// # Errors
@@ -73,10 +73,10 @@ fn write_new(
     accepted: Epoch,
     log: Log,
 ) -> Result<(), MoveError> {
-    let data = claim(&arguments.to)?;
-    let log_path = arguments.to_log_dir.as_deref();
-    let logs = log_path.map(claim).transpose()?.flatten();
-    let log_path = log_path.unwrap_or(&arguments.to);
+    let log_path = arguments.to_log_dir.as_deref().unwrap_or(&arguments.to);
+    // A failure removes both directories or neither, because one alone can be neither started nor
+    // imported into. One that an interrupted import has left is never removed.
+    let claimed = claim(&arguments.to)?.zip(claim(log_path)?);
     // From here until the end of `found`, no server starts on these directories.
     create_marked(&arguments.to)?;
     let directories = DataDirectories::open(&arguments.to, log_path, WhenMissing::Create)?;
@@ -88,8 +88,12 @@ fn write_new(
     // `found` bootstraps the new data directory from the imported state.
     state.found(&mut disk, identity, accepted)?;
     owner::hand_over([&arguments.to, log_path], Some("myid"), log)?;
-    data.map(NewDirectory::keep).transpose()?;
-    logs.map(NewDirectory::keep).transpose()?;
+    sync_with_parents(&arguments.to)?;
+    sync_with_parents(log_path)?;
+    if let Some((data, logs)) = claimed {
+        data.keep();
+        logs.keep();
+    }
     Ok(())
 }
 
@@ -133,13 +137,20 @@ fn write_myid(directory: &Path, server: ServerId) -> Result<(), MoveError> {
     written.map_err(MoveError::file("write", &path))
 }
 
+/// The contents of a `myid` file, if it exists.
+pub(crate) fn myid_text(path: &Path) -> Result<Option<String>, MoveError> {
+    const BYTES_MAX: u64 = 4_096;
+    match fs::File::open(path).and_then(|file| io::read_to_string(file.take(BYTES_MAX))) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        text => text.map(Some).map_err(MoveError::file("read", path)),
+    }
+}
+
 /// The ID in `myid`, or 1: a standalone Apache server needs no `myid`.
 fn read_myid(directory: &Path) -> Result<ServerId, MoveError> {
     let path = directory.join("myid");
-    let text = match fs::read_to_string(&path) {
-        Ok(text) => text,
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(ServerId(1)),
-        Err(error) => return Err(MoveError::file("read", path)(error)),
+    let Some(text) = myid_text(&path)? else {
+        return Ok(ServerId(1));
     };
     let number = text.trim().parse().ok();
     number.map(ServerId).ok_or(MoveError::MyId(path))

@@ -1,6 +1,7 @@
 //! `vivarium inspect`: prints an Apache or Vivarium log or snapshot.
 
 mod printer;
+mod unused;
 
 use super::compressed::decompress;
 use crate::arguments::{InspectArguments, InspectOptions};
@@ -52,6 +53,7 @@ pub fn run_inspect(
         out: &mut out,
         subtree: options.path.as_ref().map(ZnodePath::as_str),
         json: options.json,
+        shows_data: options.data,
     };
     let printed = if path.is_dir() {
         let mut count = Ok(0_u64);
@@ -74,7 +76,7 @@ pub fn run_inspect(
             printer.note(format_args!("{count} records")).map(Ok)
         })
     } else {
-        print_file(path, printer)
+        print_file(path, printer, log)
     };
     match printed.and_then(|printed| out.flush().map(|()| printed)) {
         Ok(printed) => printed.map_err(|why| InspectError::File {
@@ -90,11 +92,18 @@ pub fn run_inspect(
 /// The outer error is a failure to print. The inner one describes a problem with the input file.
 type PrintResult = io::Result<Result<(), String>>;
 
-fn print_file(path: &Path, out: &mut Printer<'_>) -> PrintResult {
+fn print_file(path: &Path, out: &mut Printer<'_>, log: Log) -> PrintResult {
     let file = match fs::read(path) {
         Ok(file) => file,
         Err(error) => return Ok(Err(error.to_string())),
     };
+    if unused::is_unused_segment(path, &file) {
+        let name = path.display();
+        log.info(format_args!(
+            "{name} is not used yet; the latest records are in the log file before it"
+        ));
+        return Ok(Ok(()));
+    }
     let contents = match decompress(&file) {
         Ok(contents) => contents,
         Err(error) => return Ok(Err(error.to_string())),

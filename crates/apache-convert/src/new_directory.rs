@@ -55,11 +55,8 @@ impl NewDirectory {
             .map_err(MoveError::file("write", &path))
     }
 
-    /// Makes the names of the files durable, and keeps the files.
-    pub(crate) fn keep(mut self) -> Result<(), MoveError> {
-        sync_with_parents(&self.path)?;
+    pub(crate) fn keep(mut self) {
         self.is_kept = true;
-        Ok(())
     }
 }
 

@@ -264,12 +264,13 @@ fn explain(error: &io::Error, which: Listener, address: SocketAddr) -> String {
     let (ip, port) = (address.ip(), address.port());
     if in_use(error) && matches!(which, Listener::Peer(_)) {
         format!(
-            "port {port} is in use by another process; check that `myid` has this server's number, and then stop \
-             that process, or configure another port"
+            "port {port} is in use by another process, or this server's settings name it twice; check that \
+             `myid` has this server's number, and then free the port, or configure another one"
         )
     } else if in_use(error) {
         format!(
-            "port {port} is in use by another process; stop that one, or configure another port"
+            "port {port} is in use by another process, or this server's settings name it twice; free it, \
+             or configure another port"
         )
     } else if error.kind() == io::ErrorKind::PermissionDenied {
         format!("port {port} needs rights this user does not have; use one above 1023")

@@ -6,7 +6,7 @@ use crate::arguments::{BackupArguments, BackupOptions};
 use crate::error::{BackupError, file_error};
 use crate::moment;
 use crate::output::{Progress, print};
-use crate::save::save;
+use crate::save::{check_name, save};
 use apache_convert::replay_log;
 use replica::{Moment, PastState};
 use serde_json::json;
@@ -31,6 +31,7 @@ pub fn run_backup(
     log: Log,
 ) -> Result<(), BackupError> {
     let path = &arguments.file;
+    check_name(path)?;
     let (id, committed) = if let Some(data_dir) = &options.from {
         let past = replay(data_dir, options, log)?;
         let id = save(path, log, |to, path| {

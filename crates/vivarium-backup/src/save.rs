@@ -8,7 +8,25 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use vivarium_log::Log;
 use zk_types::SnapshotId;
-use zoo_cfg::dynamic_config::sync_directory_of;
+use zoo_cfg::dynamic_config::{is_special, sync_directory_of};
+
+/// Refuses a name that [`save`] must not replace.
+pub(crate) fn check_name(path: &Path) -> Result<(), BackupError> {
+    let why = "it is not a regular file; name one, or pass `-` and redirect standard output";
+    let special = [path.to_owned(), temporary_name(path)]
+        .into_iter()
+        .find(|name| is_special(name));
+    match special.filter(|_| path != Path::new("-")) {
+        Some(name) => Err(file_error("replace", &name)(io::Error::other(why))),
+        None => Ok(()),
+    }
+}
+
+fn temporary_name(path: &Path) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(".part");
+    name.into()
+}
 
 /// Calls `write` on a temporary file and renames that to `path`. For `-`, it writes to standard
 /// output. The second argument of `write` is the path to use in error messages.
@@ -24,7 +42,7 @@ pub(crate) fn save(
         sync_redirection(&out).map_err(file_error("sync", path))?;
         return Ok(id);
     }
-    let temporary = PathBuf::from(format!("{}.part", path.display()));
+    let temporary = temporary_name(path);
     let mut file = create_private(&temporary, log).map_err(file_error("write", &temporary))?;
     let saved = write(&mut file, &temporary).and_then(|id| {
         file.sync_all().map_err(file_error("sync", &temporary))?;

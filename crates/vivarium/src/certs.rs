@@ -233,6 +233,10 @@ fn params(name: &str, days: u32) -> CertificateParams {
 fn write_secret(path: &Path, text: &str) -> io::Result<()> {
     let mut new = path.as_os_str().to_owned();
     new.push(".new");
+    if zoo_cfg::dynamic_config::is_special(path) {
+        let why = "it is not a regular file; remove it, or choose another directory";
+        return Err(io::Error::other(why));
+    }
     let mut options = OpenOptions::new();
     let options = options.write(true).create(true).truncate(true).mode(0o600);
     options.open(&new)?.write_all(text.as_bytes())?;

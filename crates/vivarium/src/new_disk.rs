@@ -6,6 +6,7 @@ use crate::cli::InitArguments;
 use crate::outcome::ServeError;
 use shell_std::{DataDirectories, FileDisk, WhenMissing};
 use std::fs::{self, File};
+use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use vivarium_log::Log;
@@ -61,13 +62,19 @@ pub fn init(arguments: &InitArguments, log: Log) -> Result<(), ServeError> {
             )));
         }
     }
-    fs::DirBuilder::new()
+    let Mark(file) = Mark::of(data);
+    let created = (fs::DirBuilder::new()
         .recursive(true)
         .mode(0o750)
-        .create(data)?;
-    let initialize = Mark::of(data);
-    File::create(initialize.path())?.sync_all()?;
-    sync_directory_of(initialize.path())?;
+        .create(data))
+    .and_then(|()| File::create(&file)?.sync_all())
+    .and_then(|()| sync_directory_of(&file));
+    created.map_err(|why| {
+        io::Error::new(
+            why.kind(),
+            format!("cannot create {}: {why}", file.display()),
+        )
+    })?;
     log.info(format_args!(
         "the disk of server {me} is marked as new: a majority of the servers, all marked, begins a new ensemble"
     ));

@@ -149,6 +149,64 @@ fn any_kept_moment_can_be_backed_up_and_the_directories_stay_as_they_are() {
 }
 
 #[test]
+fn inspect_shows_values_on_request_and_tells_an_unused_segment_from_a_damaged_one() {
+    let home = TestDir::new();
+    let mut zk = AdminServer::start_with(&home, "preAllocSize=64");
+    let file = text(&home.path().join("backup.viv"));
+    zk.shell(&["create", "/app", "old"]);
+    zk.shell(&["set", "/app", "a\"b"]);
+    assert_eq!(zk.run_admin("backup", &[&file]).0, Some(0));
+    zk.server.kill();
+    let log = run(&["inspect", &text(&home.data()), "--data"]).1;
+    assert!(
+        log.contains(r#" data "old""#) && log.contains(r#" data "a\"b""#),
+        "{log}"
+    );
+    let node = |more: &[&str]| run(&[&["inspect", &file, "--path", "/app"], more].concat()).1;
+    assert!(node(&[]).ends_with(" dataLength 3\n"));
+    assert!(node(&["--data"]).ends_with(" dataLength 3 data \"a\\\"b\"\n"));
+    assert!(node(&["--data", "--json"]).contains(r#""data":"a\"b""#));
+
+    let mut contents = files([&home.data(); 2])
+        .into_values()
+        .map(|(_, bytes)| bytes);
+    let recycled = contents.find(|bytes| bytes.starts_with(b"VIVLOG")).unwrap();
+    let without_header = [&[0; 64], &recycled[64..]].concat();
+    for (generation, bytes, is_unused) in [
+        (99, vec![0; 4_096], true),
+        (99, recycled, true),
+        (99, without_header, false),
+        (99, Vec::new(), false),
+        (98, vec![0; 4_096], false),
+    ] {
+        let segment = home.path().join(format!("log.{generation:016x}"));
+        fs::write(&segment, bytes).unwrap();
+        let (code, _, error) = run(&["inspect", &text(&segment)]);
+        assert_eq!(code, Some(if is_unused { 0 } else { 10 }), "{error}");
+        assert_eq!(error.contains("not used yet"), is_unused, "{error}");
+    }
+}
+
+#[test]
+fn neither_a_backup_nor_a_certificate_replaces_a_link() {
+    let home = TestDir::new();
+    let link = home.path().join("a.pem");
+    std::os::unix::fs::symlink("elsewhere", &link).unwrap();
+    let (directory, name) = (text(home.path()), text(&link));
+    for command in [
+        &["backup", "--from", &directory, &name][..],
+        &["certs", &directory, "a"],
+    ] {
+        let (code, _, error) = run(command);
+        assert!(
+            code != Some(0) && error.contains("not a regular file"),
+            "{error}"
+        );
+        assert!(link.is_symlink());
+    }
+}
+
+#[test]
 fn the_undo_window_keeps_the_log_through_many_snapshots_and_a_restart() {
     for (window, is_within_reach) in [("1h", true), ("0", false)] {
         let home = TestDir::new();

@@ -55,7 +55,7 @@ pub enum DirectoryError {
     /// Another server uses it.
     #[error(
         "the data directory {0} is in use by another server; stop that server first, or give this \
-         server its own dataDir"
+         server its own dataDir; if none runs, check that dataLogDir is not a second mount of dataDir"
     )]
     InUse(PathBuf),
     /// It holds Apache ZooKeeper's data, and none of Vivarium's.

@@ -11,6 +11,7 @@ pub struct SegmentReader<'a> {
     bytes: &'a [u8],
     at: usize,
     seed: Seed,
+    generation: u64,
 }
 
 /// Why a file is not a readable segment.
@@ -36,10 +37,16 @@ impl<'a> SegmentReader<'a> {
                 bytes,
                 at: HEADER_BYTES,
                 seed: Seed::new(header.storage_id, header.generation),
+                generation: header.generation,
             }),
             HeaderRead::UnknownVersion(version) => Err(NoSegment::Version(version)),
             HeaderRead::None => Err(NoSegment::Header),
         }
+    }
+
+    /// The generation in the header. If the file's name has another, it was recycled since.
+    pub fn generation(&self) -> u64 {
+        self.generation
     }
 }
 

@@ -13,6 +13,7 @@ pub(super) struct Printer<'p> {
     /// The only subtree to show.
     pub(super) subtree: Option<&'p str>,
     pub(super) json: bool,
+    pub(super) shows_data: bool,
 }
 
 impl Printer<'_> {
@@ -69,7 +70,10 @@ impl Printer<'_> {
             ("dataLength", data.map_or(0, <[u8]>::len).into()),
         ];
         if self.json {
-            let line = Value::from_iter([("path", path.into())].into_iter().chain(fields));
+            let mut line = Value::from_iter([("path", path.into())].into_iter().chain(fields));
+            if self.shows_data {
+                line["data"] = data.map(escape_data).into();
+            }
             return writeln!(self.out, "{}", zk_types::Printable::json(&line.to_string()));
         }
         write!(self.out, "{}", escape_controls(path))?;
@@ -79,14 +83,24 @@ impl Printer<'_> {
                 None => write!(self.out, " {name} {value}")?,
             }
         }
-        writeln!(self.out)
+        let value = self.value(data);
+        writeln!(self.out, "{value}")
+    }
+
+    /// What `--data` adds after the length of a value.
+    fn value(&self, data: Option<&[u8]>) -> String {
+        match data {
+            _ if !self.shows_data => String::new(),
+            Some(data) => format!(" data \"{}\"", escape_data(data).replace('"', "\\\"")),
+            None => " data null".to_owned(),
+        }
     }
 
     pub(super) fn transaction(&mut self, header: &TxnHeader, txn: &Txn) -> io::Result<()> {
         if !is_shown(txn, self.subtree) {
             return Ok(());
         }
-        let (date, operation) = (Date::of(header.time), format_txn(txn, self.subtree));
+        let (date, operation) = (Date::of(header.time), format_txn(txn, self));
         let previous = Zxid(header.zxid.0.saturating_sub(1));
         if self.json {
             let line = json!({
@@ -147,13 +161,13 @@ fn changed_paths<'t>(txn: &'t Txn, subtree: &str) -> Vec<&'t str> {
     paths.filter(|path| is_within(path, subtree)).collect()
 }
 
-/// Formats a transaction. For a multi, it includes only the operations that change `subtree`.
-fn format_txn(txn: &Txn, subtree: Option<&str>) -> String {
+/// Formats a transaction. For a multi, it includes only the operations that change the subtree.
+fn format_txn(txn: &Txn, printer: &Printer<'_>) -> String {
     match txn {
         Txn::CreateSession { timeout_ms } => format!("createSession timeout {timeout_ms}"),
         Txn::CloseSession { paths } if paths.is_empty() => "closeSession".to_owned(),
         Txn::CloseSession { paths } => format!("closeSession {}", format_paths(paths)),
-        Txn::Create(create) => format_create(create),
+        Txn::Create(create) => format_create(create, printer),
         Txn::Delete { path } => format!("delete {}", escape_controls(path)),
         Txn::DeleteContainer { path } => format!("deleteContainer {}", escape_controls(path)),
         Txn::SetData {
@@ -161,9 +175,10 @@ fn format_txn(txn: &Txn, subtree: Option<&str>) -> String {
             data,
             version,
         } => format!(
-            "setData {} version {version} dataLength {}",
+            "setData {} version {version} dataLength {}{}",
             escape_controls(path),
-            data.as_ref().map_or(0, |data| data.len())
+            data.as_ref().map_or(0, |data| data.len()),
+            printer.value(data.as_deref())
         ),
         Txn::SetAcl { path, acl, version } => {
             format!(
@@ -176,16 +191,16 @@ fn format_txn(txn: &Txn, subtree: Option<&str>) -> String {
             format!("check {} version {version}", escape_controls(path))
         }
         Txn::Multi(parts) => {
-            let parts = parts.iter().filter(|part| is_shown(part, subtree));
-            let parts: Vec<String> = parts.map(|part| format_txn(part, subtree)).collect();
+            let parts = parts.iter().filter(|part| is_shown(part, printer.subtree));
+            let parts: Vec<String> = parts.map(|part| format_txn(part, printer)).collect();
             format!("multi [{}]", parts.join("; "))
         }
         Txn::Error(code) => format!("error {}", code.code()),
-        Txn::Keeper(txn) => format_keeper_txn(txn),
+        Txn::Keeper(txn) => format_keeper_txn(txn, printer),
     }
 }
 
-fn format_create(create: &CreateTxn) -> String {
+fn format_create(create: &CreateTxn, printer: &Printer<'_>) -> String {
     let kind = match create.kind {
         NodeKind::Persistent => String::new(),
         NodeKind::Ephemeral(_) => " ephemeral".to_owned(),
@@ -193,21 +208,22 @@ fn format_create(create: &CreateTxn) -> String {
         NodeKind::Ttl(ttl_ms) => format!(" ttl {ttl_ms}"),
     };
     format!(
-        "create {}{kind} acl {} dataLength {}",
+        "create {}{kind} acl {} dataLength {}{}",
         escape_controls(&create.path),
         format_acl(&create.acl),
-        create.data.as_ref().map_or(0, |data| data.len())
+        create.data.as_ref().map_or(0, |data| data.len()),
+        printer.value(create.data.as_deref())
     )
 }
 
 /// Formats a transaction from ClickHouse Keeper's protocol extensions.
-fn format_keeper_txn(txn: &KeeperTxn) -> String {
+fn format_keeper_txn(txn: &KeeperTxn, printer: &Printer<'_>) -> String {
     match txn {
         KeeperTxn::CheckNotExists { path, .. } => {
             format!("checkNotExists {}", escape_controls(path))
         }
         KeeperTxn::CheckStat { path, .. } => format!("checkStat {}", escape_controls(path)),
-        KeeperTxn::Create(create) => format_create(create),
+        KeeperTxn::Create(create) => format_create(create, printer),
         KeeperTxn::Exists { path } => format!("exists {}", escape_controls(path)),
         KeeperTxn::TryDelete { path, deletes } => {
             let found = if *deletes { "" } else { " not found" };
@@ -233,4 +249,22 @@ fn format_acl(acl: &[Acl]) -> String {
 
 fn escape_controls(text: &str) -> String {
     zk_types::Printable::new(text).to_string()
+}
+
+/// Escapes backslashes, control characters and bytes that are not UTF-8.
+fn escape_data(data: &[u8]) -> String {
+    let chunks = data.utf8_chunks().map(|chunk| {
+        let text = escape_controls(&chunk.valid().replace('\\', "\\\\"));
+        text + &chunk.invalid().escape_ascii().to_string()
+    });
+    chunks.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_value_is_escaped_without_loss() {
+        let escaped = super::escape_data(b"\xc3\xa9\n\\n\x1b\xff");
+        assert_eq!(escaped, r"é\n\\n\u{1b}\xff");
+    }
 }

@@ -5,6 +5,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
+use zoo_cfg::dynamic_config::is_special;
 
 /// Rotated files have the suffixes `.1` to `.10`.
 pub(super) struct RotatingFile {
@@ -68,7 +69,7 @@ impl RotatingFile {
 impl Write for RotatingFile {
     /// Never splits `bytes` across two files.
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.length >= self.bytes_max {
+        if self.length >= self.bytes_max && !is_special(&self.path) {
             // If rotation fails, exceed the size limit rather than lose lines.
             let _ = self.rotate();
         }
@@ -107,6 +108,17 @@ mod tests {
         assert_eq!(read("audit.log.1"), "13\n");
         assert_eq!(read("audit.log.10"), "4\n");
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 11);
+    }
+
+    #[test]
+    fn a_link_is_not_rotated() {
+        let folder = tempfile::tempdir().unwrap();
+        let [link, target] = ["link", "target"].map(|name| folder.path().join(name));
+        std::os::unix::fs::symlink(&target, &link).unwrap();
+        let mut file = RotatingFile::with_limit(&link, 1).unwrap();
+        file.write_all(b"0\n").unwrap();
+        file.write_all(b"1\n").unwrap();
+        assert_eq!(fs::read(target).unwrap(), b"0\n1\n");
     }
 
     #[test]

@@ -139,7 +139,7 @@ up; the default is the latest. `vivarium inspect DATADIR --path SUBTREE` finds t
 pub(super) const INSPECT_HELP: &str = "\
 Examples:
   vivarium inspect backup.viv --path /app
-  vivarium inspect /var/lib/vivarium --path /app
+  vivarium inspect /var/lib/vivarium --path /app --data
 
 For a data directory, it prints the whole transaction log. Times are in UTC. To undo a transaction, pass its previous \
 zxid to `vivarium backup --until-zxid`.";

@@ -1,0 +1,28 @@
+//! Recognises the segment that a server has prepared for later records.
+
+use std::fs;
+use std::path::Path;
+use wal::SegmentReader;
+
+/// Whether a file is the newest segment, and has only zeros or the records of an earlier use. An
+/// older segment with such contents has lost its records.
+pub(super) fn is_unused_segment(path: &Path, contents: &[u8]) -> bool {
+    let Some(own) = generation(path) else {
+        return false;
+    };
+    let is_blank = match SegmentReader::new(contents) {
+        Ok(reader) => reader.generation() < own,
+        Err(_) => !contents.is_empty() && contents.iter().all(|byte| *byte == 0),
+    };
+    let mut siblings = fs::read_dir(path.with_file_name("."))
+        .into_iter()
+        .flatten()
+        .flatten();
+    is_blank && siblings.all(|other| generation(&other.path()) <= Some(own))
+}
+
+/// Apache's logs have the same prefix, but no leading zeros.
+fn generation(path: &Path) -> Option<u64> {
+    let digits = path.file_name()?.to_str()?.strip_prefix("log.0")?;
+    u64::from_str_radix(digits, 16).ok()
+}
