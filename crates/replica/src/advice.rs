@@ -31,7 +31,7 @@ fn with_unreachable(cause: String, unreachable: &[ServerId]) -> String {
     }
     mutant!("unreachable-servers-not-named", return cause);
     format!(
-        "cannot reach {}; start any that is down, and check their addresses in this server's `server.N` lines. {}{}",
+        "cannot reach {}; start any that is down, and check the network and their addresses in this server's `server.N` lines. {}{}",
         servers(unreachable),
         cause[..1].to_uppercase(),
         &cause[1..]
@@ -69,7 +69,7 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
                 .into()
         }
         Need::Refounding { intact } => format!(
-            "a quorum of servers must have the data, but it is left only on {}; first check the others' mounts and \
+            "a quorum of servers must have the data, but it is left only on {}; if this lasts, first check the others' mounts and \
              paths. If their data is lost for good, stop all servers and run `vivarium refound zoo.cfg` on each. \
              Where it reports that data is missing or lost, move everything except `myid` out of the data directories \
              to a safe place; correct any other error, and repeat the command. Then start all servers",
@@ -85,7 +85,7 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
             }
         ),
         Need::Election => "enough servers are reachable on their election ports, but no leader is established; check that \
-             they can reach each other's quorum ports, and look for slow disks or errors in their logs"
+             they can reach each other's quorum ports, and look for faults in the network, slow disks or errors in their logs"
             .into(),
         Need::Leader => "this observer has found no leader among the voters that it knows. If they have none, their logs \
              say why. If the voters have changed, add the current ones to its `server.N` lines, and restart it"
@@ -97,7 +97,7 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
         Need::Snapshot => "it has yet to receive and load the leader's snapshot".into(),
         Need::CatchUp { leader } => format!(
             "server {leader} is elected, and this server has yet to catch up with it. Large data takes a while; if this \
-             lasts, check that the leader's quorum port is reachable, and look for slow disks or errors in both logs"
+             lasts, check that the leader's quorum port is reachable, and look for faults in the network, slow disks or errors in both logs"
         ),
         Need::Vote => "it has lost data, and serves clients without a vote. The vote returns by itself while at least half \
              of the voters run with their data; restart no other voter until then"

@@ -44,6 +44,7 @@ struct EventLog {
     unmigrated_writes: Repeats,
     watch_gaps: Repeats,
     peers_rejected: RepeatsByKey,
+    learners_lost: RepeatsByKey,
     quotas_exceeded: RepeatsByKey,
     /// Apart from `refusals`, because clients can create quotas until the keys run out.
     quota_refusals: RepeatsByKey,
@@ -142,6 +143,7 @@ impl EventLog {
             Notice::ClientAuthFailed { .. } | Notice::SaslUnavailable { .. } => {
                 self.auth_failures.of(now, notice)
             }
+            Notice::Note(Note::LearnerLost { .. }) => self.learners_lost.of(now, notice),
             Notice::PeerRejected { why, .. } => self.peers_rejected.of(now, why),
             Notice::Migration(Migration::LeftBehind { .. }) => &mut self.unmigrated_writes,
             _ => return None,

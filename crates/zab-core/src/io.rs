@@ -583,4 +583,12 @@ pub enum Note {
         /// This server's commit point.
         committed: Zxid,
     },
+    /// The leader has dropped a follower or observer, or their link has closed.
+    #[non_exhaustive]
+    LearnerLost {
+        /// The learner.
+        learner: ServerId,
+        /// [`CloseReason::Silence`] or [`CloseReason::Slow`]; `None` if the link has closed.
+        why: Option<CloseReason>,
+    },
 }

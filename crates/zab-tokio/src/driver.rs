@@ -73,6 +73,7 @@ struct Driver<'a, M: StateMachine> {
     files: FileDisk,
     disk: &'a DiskThreads,
     disk_notices: Throttled,
+    loss_notices: BTreeMap<zab_node::ServerId, Throttled>,
     links: BTreeMap<LinkId, Outbox>,
     unsent_bytes_max: usize,
     phase: Phase,
@@ -114,6 +115,7 @@ pub(crate) fn run<M>(
         files,
         disk: &disk,
         disk_notices: Throttled::new(&notify, "attempts to write to a full disk"),
+        loss_notices: BTreeMap::new(),
         links: BTreeMap::new(),
         unsent_bytes_max,
         phase: Phase::Running,
@@ -357,7 +359,13 @@ impl<M: StateMachine<Command: Clone>> Driver<'_, M> {
         Ok(())
     }
 
-    fn on_notice(&self, notice: zab_node::Notice) {
+    fn on_notice(&mut self, notice: zab_node::Notice) {
+        if let zab_node::Notice::Protocol(zab_core::io::Note::LearnerLost { learner, .. }) = notice
+        {
+            let new = || Throttled::new(&self.channels.notify, "losses of that node");
+            let throttled = self.loss_notices.entry(learner).or_insert_with(new);
+            return throttled.notify(Notice::Node(notice));
+        }
         if let zab_node::Notice::Role(role) = notice {
             let need = self.node.waiting().map(|waiting| waiting.need);
             self.channels.status.on_role(role, need);

@@ -3,6 +3,7 @@
 
 use super::Level;
 use core::fmt;
+use zab_core::CloseReason;
 use zab_core::Role;
 use zab_core::io::Note;
 use zk_types::Standing;
@@ -17,6 +18,7 @@ pub(super) fn level(note: &Note) -> Level {
         | Note::CounterExhausted => Level::Info,
         Note::Contradiction { .. } => Level::Error,
         Note::IllegalMessage { .. }
+        | Note::LearnerLost { .. }
         | Note::QuorumLost
         | Note::Standing(Standing::Damaged | Standing::Amnesiac)
         | Note::DiskStalled
@@ -45,6 +47,17 @@ pub(super) fn describe(f: &mut fmt::Formatter<'_>, note: &Note) -> fmt::Result {
             "this server's history conflicts with that of server {with}, so one of them lost \
              acknowledged data; copy both data directories before you change anything"
         ),
+        Note::LearnerLost { learner, why, .. } => {
+            let why = match why {
+                Some(CloseReason::Silence) => "it was silent for too long",
+                Some(_) => "it was too slow to keep up",
+                None => "its connection closed",
+            };
+            write!(
+                f,
+                "has lost server {learner}: {why}; check that server and the network"
+            )
+        }
         Note::QuorumLost => f.write_str("is stepping down as leader: it lost its quorum"),
         Note::Standing(standing) => f.write_str(voter_state(*standing)),
         Note::LockedOut { learner } => write!(

@@ -185,6 +185,7 @@ impl Leader {
     }
 
     pub(crate) fn on_disconnected(&mut self, cx: &mut Context, link: LinkId) -> Next {
+        self.note_loss(cx, link, None);
         self.forget(cx, link);
         self.check_support(cx)
     }
@@ -338,8 +339,28 @@ impl Leader {
     }
 
     fn drop_learner(&mut self, cx: &mut Context, link: LinkId, why: CloseReason) {
+        self.note_loss(cx, link, Some(why));
         if self.forget(cx, link) {
             cx.close(link, why);
+        }
+    }
+
+    fn note_loss(&self, cx: &mut Context, link: LinkId, why: Option<CloseReason>) {
+        let Some(learner) = self.learners.by_link.get(&link) else {
+            return;
+        };
+        // A removed server goes on following until its operator stops it.
+        let members = cx.store.configs().members();
+        let is_member = members.is_empty() || members.get(learner.server).is_some();
+        let is_fault = match why {
+            // Before that, a server closes its link whenever it finds another to follow.
+            None => is_member && learner.has_acknowledged_the_epoch(),
+            Some(CloseReason::Silence) => is_member,
+            Some(why) => why == CloseReason::Slow,
+        };
+        if is_fault {
+            let learner = learner.server;
+            cx.note(Note::LearnerLost { learner, why });
         }
     }
 

@@ -468,6 +468,13 @@ impl Learner {
             .min()
     }
 
+    pub(crate) fn has_acknowledged_the_epoch(&self) -> bool {
+        !matches!(
+            self.stage,
+            LearnerStage::Connected | LearnerStage::Informed | LearnerStage::EpochSent
+        )
+    }
+
     /// The reason to drop this learner, if it has timed out.
     pub(crate) fn drop_reason(&self, cx: &Context, now: Instant) -> Option<CloseReason> {
         let init = cx.ticks(cx.settings.init_limit);

@@ -7,6 +7,7 @@ use alloc::string::String;
 use core::fmt;
 use core::time::Duration;
 use wal::{Defect, File, Finding};
+use zab_core::CloseReason;
 use zab_core::Role;
 use zab_core::io::Note;
 use zk_types::{ServerId, Standing, Zxid};
@@ -284,7 +285,7 @@ fn advice(need: &Need) -> &'static str {
             "too few members have kept their data; stop all nodes, and call `refound` for the one with the newest data \
              (`Builder::refound` in zab-tokio)"
         }
-        Need::Election => "enough members are reachable; check their quorum ports",
+        Need::Election => "enough members are reachable; check their quorum ports and the network",
         Need::Leader => "this node has no vote, and waits for the members to elect a leader",
         Need::Snapshot => "this node has yet to receive and restore the leader's snapshot",
         Need::Disk { .. } => "this node's disk does not complete its syncs",
@@ -345,6 +346,14 @@ fn describe(note: &Note, f: &mut fmt::Formatter<'_>) -> fmt::Result {
             "this node has committed up to zxid {committed}, but leader {leader} went on from {after}, as after a restore from an \
              earlier copy; this node sets its files aside and synchronises, so the commands in between are only in those files"
         ),
+        Note::LearnerLost { learner, why, .. } => {
+            let why = match why {
+                Some(CloseReason::Silence) => "it was silent for too long",
+                Some(_) => "it was too slow to keep up",
+                None => "its connection closed",
+            };
+            write!(f, "lost node {learner}: {why}; check that node and the network")
+        }
         Note::QuorumLost => f.write_str("stepping down: a majority no longer follows"),
         Note::Standing(Standing::Member) => f.write_str("this node may vote"),
         Note::Standing(_) => {

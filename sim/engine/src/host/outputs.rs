@@ -282,10 +282,12 @@ fn is_crash_point(output: &Output) -> bool {
 
 /// Whether a notice is part of the trace hash. A new kind of notice is not, so it changes no run.
 fn is_hashed(notice: &Notice) -> bool {
+    if let Notice::Note(note) = notice {
+        return !matches!(note, zab_core::io::Note::LearnerLost { .. });
+    }
     matches!(
         notice,
         Notice::Role(_)
-            | Notice::Note(_)
             | Notice::SlowSync { .. }
             | Notice::SnapshotTaken { .. }
             | Notice::QuotaPassed(_)

@@ -110,6 +110,31 @@ fn each_phase_has_init_limit_and_after_a_failure_three_sync_limits() {
     }
 }
 
+fn has_lost_the_third(machine: &Machine, why: Option<CloseReason>) -> bool {
+    let learner = ServerId(3);
+    has_noted(machine, &Note::LearnerLost { learner, why })
+}
+
+#[test]
+fn a_closed_link_is_noted_only_for_a_member_that_followed() {
+    let without_third = Membership::parse("server.1=a:1:2\nserver.2=b:1:2").unwrap();
+    for (settings, follows, is_noted) in [
+        (shipped(1, 3), true, true),
+        (shipped(1, 3), false, false),
+        (member_of(1, &without_third), true, false),
+    ] {
+        let mut machine = elected(settings);
+        join(&mut machine, 2, false);
+        if follows {
+            join(&mut machine, 3, false);
+        } else {
+            send_info(&mut machine, 3, MEMBER);
+        }
+        machine.step(Input::Disconnected { link: link(3) });
+        assert_eq!(has_lost_the_third(&machine, None), is_noted);
+    }
+}
+
 #[test]
 fn a_silent_or_slow_learner_is_dropped_at_its_limit() {
     use CloseReason::{Silence, Slow};
@@ -155,7 +180,8 @@ fn a_silent_or_slow_learner_is_dropped_at_its_limit() {
         let mut machine = leading(&[2]);
         machine.wait(millis(300));
         prepare(&mut machine);
-        assert_limit(&machine, limit + MICRO, peers, &closes(link(3), why));
+        let drops = |it: &Machine| closes(link(3), why)(it) && has_lost_the_third(it, Some(why));
+        assert_limit(&machine, limit + MICRO, peers, &drops);
     }
 }
 
