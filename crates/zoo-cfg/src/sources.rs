@@ -159,12 +159,14 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
     let tries = settings.count("electionPortBindRetry");
     let metrics = MetricsPort::build(&settings, &mut warnings).map_err(invalid)?;
     let admin = AdminPort::build(&settings, &mut warnings).map_err(invalid)?;
+    let unused = key_store_warnings(&settings, &encryption, admin.as_ref(), &metrics);
+    warnings.extend(unused);
     let file = properties.into_iter().map(|Property { key, value, .. }| {
         let value = redacted(trim(&key), &value);
         (key, value)
     });
     let defaults = library::defaults();
-    let mut configured = Configured {
+    Ok(Configured {
         server,
         members,
         encryption,
@@ -200,10 +202,7 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
         file: file.collect(),
         system_properties: settings.system_properties(),
         warnings,
-    };
-    let unused = key_store_warnings(&settings, &configured);
-    configured.warnings.extend(unused);
-    Ok(configured)
+    })
 }
 
 /// The client port of the server that a config file describes, with TLS settings if it has no

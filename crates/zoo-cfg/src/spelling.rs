@@ -9,10 +9,10 @@ use super::keys::{self, Class, find_key};
 use super::nearest::{nearest, within};
 
 /// The prefixes under which the TLS settings exist.
-pub(super) const TLS_PREFIXES: [&str; 3] = ["ssl.quorum.", "metricsProvider.ssl.", "ssl."];
+const TLS_PREFIXES: [&str; 3] = ["ssl.quorum.", "metricsProvider.ssl.", "ssl."];
 
 /// The TLS settings without their prefix. The table of keys has most of them only as patterns.
-pub(super) const TLS_SETTINGS: &[&str] = &[
+const TLS_SETTINGS: &[&str] = &[
     "keyStore.location",
     "keyStore.password",
     "keyStore.passwordPath",
@@ -136,6 +136,48 @@ pub(super) fn is_restricting_switch(key: &str) -> bool {
 /// Whether a person who wrote this value meant "off".
 pub(super) fn means_off(value: &str) -> bool {
     ["", "0", "no", "off", "false"].contains(&value.to_lowercase().as_str())
+}
+
+/// Why a key that only a pattern such as `ssl.quorum.*` covers is not read; `None` for other keys.
+pub(super) fn unknown_tls_key(key: &str) -> Option<String> {
+    let split = |prefix| Some((prefix, key.strip_prefix(prefix)?));
+    let (prefix, name) = TLS_PREFIXES.into_iter().find_map(split)?;
+    // Only the metrics port reads `need.client.auth` and `want.client.auth`.
+    let exists = |name: &&str| !(prefix.starts_with("ssl.") && name.ends_with(".client.auth"));
+    let names = || TLS_SETTINGS.iter().copied().filter(exists);
+    // Apache's keys for one direction have their own warning.
+    let name = (name
+        .strip_prefix("client.")
+        .or(name.strip_prefix("server.")))
+    .filter(|_| prefix.starts_with("ssl."))
+    .unwrap_or(name);
+    if names().any(|known| known == name) || keys::all_names().any(|known| known == key) {
+        return None;
+    }
+    let name = name.to_lowercase();
+    let meant = if ["enable", "enabled"].contains(&&*name) {
+        Some(tls_switch(prefix).to_owned())
+    } else {
+        let name = name
+            .replace(".path", ".location")
+            .replace(".file", ".location");
+        // Shared pairs of letters also match words in another order, as in `verifyHostname`.
+        let scores = names().map(|it| (strsim::sorensen_dice(&name, &it.to_lowercase()), it));
+        let similar = scores.filter(|(score, _)| *score >= 0.5);
+        let best = similar.max_by(|one, two| one.0.total_cmp(&two.0));
+        best.map(|(_, name)| format!("{prefix}{name}"))
+    };
+    let hint = meant.map(|meant| format!("; did you mean `{meant}`?"));
+    Some(format!("unknown key{}", hint.unwrap_or_default()))
+}
+
+/// The key that enables TLS with the settings below `prefix`.
+pub(super) fn tls_switch(prefix: &str) -> &'static str {
+    match prefix {
+        "ssl." => "secureClientPort",
+        "ssl.quorum." => "sslQuorum",
+        _ => "metricsProvider.httpsPort",
+    }
 }
 
 fn is_security(key: &str) -> bool {

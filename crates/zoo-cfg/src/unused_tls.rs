@@ -1,51 +1,22 @@
-//! TLS settings that have no effect. They only get warnings, because Apache starts with them.
+//! Key stores that no port uses. They only get warnings, because Apache starts with them.
 
-use crate::keys::all_names;
-use crate::spelling::{TLS_PREFIXES, TLS_SETTINGS};
-use crate::{Configured, Settings, Warning};
-
-/// Why a key that only a pattern such as `ssl.quorum.*` covers is not read; `None` for other keys.
-pub(crate) fn unknown_key(key: &str) -> Option<String> {
-    let split = |prefix| Some((prefix, key.strip_prefix(prefix)?));
-    let (prefix, name) = TLS_PREFIXES.into_iter().find_map(split)?;
-    // Only the metrics port reads `need.client.auth` and `want.client.auth`.
-    let exists = |name: &&str| !(prefix.starts_with("ssl.") && name.ends_with(".client.auth"));
-    let names = || TLS_SETTINGS.iter().copied().filter(exists);
-    // Apache's keys for one direction have their own warning.
-    let name = (name
-        .strip_prefix("client.")
-        .or(name.strip_prefix("server.")))
-    .filter(|_| prefix.starts_with("ssl."))
-    .unwrap_or(name);
-    if names().any(|known| known == name) || all_names().any(|known| known == key) {
-        return None;
-    }
-    let name = name.to_lowercase();
-    let meant = if ["enable", "enabled"].contains(&&*name) {
-        Some(switch(prefix).to_owned())
-    } else {
-        let name = name
-            .replace(".path", ".location")
-            .replace(".file", ".location");
-        // Shared pairs of letters also match words in another order, as in `verifyHostname`.
-        let scores = names().map(|it| (strsim::sorensen_dice(&name, &it.to_lowercase()), it));
-        let similar = scores.filter(|(score, _)| *score >= 0.5);
-        let best = similar.max_by(|one, two| one.0.total_cmp(&two.0));
-        best.map(|(_, name)| format!("{prefix}{name}"))
-    };
-    let hint = meant.map(|meant| format!("; did you mean `{meant}`?"));
-    Some(format!("unknown key{}", hint.unwrap_or_default()))
-}
+use crate::spelling::tls_switch;
+use crate::{AdminPort, EncryptionSettings, MetricsPort, Settings, Warning};
 
 /// A warning for each key store that no port uses.
-pub(crate) fn key_store_warnings(settings: &Settings, configured: &Configured) -> Vec<Warning> {
+pub(crate) fn key_store_warnings(
+    settings: &Settings,
+    encryption: &EncryptionSettings,
+    admin: Option<&AdminPort>,
+    metrics: &[MetricsPort],
+) -> Vec<Warning> {
     let is_on = |key| (settings.value(key)).is_some_and(|it| it.eq_ignore_ascii_case("true"));
     // A standalone server may have the file of the ensemble that it will grow into.
     let for_peers = is_on("sslQuorum") || is_on("portUnification");
-    let for_admin = configured.admin.iter().any(|port| port.tls.is_some());
-    let for_metrics = configured.metrics.iter().any(|port| port.tls.is_some());
+    let for_admin = admin.is_some_and(|port| port.tls.is_some());
+    let for_metrics = metrics.iter().any(|port| port.tls.is_some());
     let stores = [
-        ("ssl.", configured.encryption.clients.is_some()),
+        ("ssl.", encryption.clients.is_some()),
         ("ssl.quorum.", for_peers || for_admin),
         ("metricsProvider.ssl.", for_metrics),
     ];
@@ -55,20 +26,11 @@ pub(crate) fn key_store_warnings(settings: &Settings, configured: &Configured) -
         (!is_used && !file.is_empty()).then(|| {
             Warning::actionable(format!(
                 "{place}: {key} has no effect: no port uses this key store; {} enables TLS",
-                switch(prefix)
+                tls_switch(prefix)
             ))
         })
     };
     stores.into_iter().filter_map(warning).collect()
-}
-
-/// The key that enables TLS with the settings below `prefix`.
-fn switch(prefix: &str) -> &'static str {
-    match prefix {
-        "ssl." => "secureClientPort",
-        "ssl.quorum." => "sslQuorum",
-        _ => "metricsProvider.httpsPort",
-    }
 }
 
 #[cfg(test)]

@@ -1,35 +1,15 @@
 //! A log of a run's notable events, from which failure reports quote. In a traced run it also holds
 //! the full recorder.
 
-use crate::trace::{Kind, Recorder, clock};
+use crate::trace::{Kind, Recorder};
 use crate::transcript::Transcript;
 use sim_core::internal::Micros;
 use sim_script::options::Tracing;
-use std::fmt;
+
+pub use crate::transcript::Note;
 
 /// How many notes are kept; older ones are dropped.
 const NOTES_MAX: usize = 20_000;
-
-#[derive(Clone, Debug)]
-pub struct Note {
-    pub time: Micros,
-    /// The subject: a server (`s1`), a client (`c1`), `all` or `fault`.
-    pub who: String,
-    pub what: String,
-}
-
-impl Note {
-    /// Its line, without the time.
-    pub fn text(&self) -> String {
-        format!("{} {}", self.who, self.what)
-    }
-}
-
-impl fmt::Display for Note {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", clock(self.time), self.text())
-    }
-}
 
 #[derive(Clone, Debug)]
 pub struct Notes {

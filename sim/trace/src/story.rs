@@ -1,7 +1,8 @@
 //! Writes the story of a failed run: the violated rule, and the events that led up to it.
 
 use crate::notes::{Note, Notes};
-use crate::trace::{Trace, clock};
+use crate::trace::Trace;
+use crate::trace::folding::{folded, last_line};
 use sim_core::internal::Micros;
 use sim_oracles::violation::Violation;
 use sim_script::names::zxid_name;
@@ -49,32 +50,6 @@ pub fn lines(
     story
 }
 
-pub(crate) fn last_line(violation: &Violation) -> String {
-    let rule = violation.short();
-    match violation.is_found_afterwards {
-        true => format!("the run ends, and its history violates {rule}"),
-        false => format!("this step violates {rule}"),
-    }
-}
-
-/// Prints lines with their times. Of identical lines it keeps the last, with their number.
-pub(crate) fn folded(lines: &[(Micros, String)]) -> Vec<String> {
-    let print = |(index, (time, text)): (usize, &(Micros, String))| {
-        let is_same = |line: &&(Micros, String)| line.1 == *text;
-        let mut earlier = lines[..index].iter().filter(is_same);
-        let repeats = earlier.next().map(|(first, _)| {
-            format!(
-                " ({} times since {})",
-                earlier.count() + 2,
-                clock(*first).trim()
-            )
-        });
-        let is_last = !lines[index + 1..].iter().any(|line| is_same(&line));
-        is_last.then(|| format!("{}  {text}{}", clock(*time), repeats.unwrap_or_default()))
-    };
-    lines.iter().enumerate().filter_map(print).collect()
-}
-
 /// Replaces the notes in a story with the events that the violation depends on.
 pub fn explain(story: &mut Vec<String>, trace: &Trace, violation: &Violation) {
     let command = story.pop();
@@ -116,14 +91,4 @@ fn relevant<'n>(violation: &Violation, notes: &'n [Note]) -> Vec<&'n Note> {
     last.truncate(EVENTS_MAX);
     last.reverse();
     last
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn identical_lines_are_folded_into_the_last() {
-        let lines = [(1, "a"), (2, "a"), (3, "b"), (4, "a")].map(|(at, it)| (at, it.to_owned()));
-        let expected = ["   0.000003  b", "   0.000004  a (3 times since 0.000001)"];
-        assert_eq!(super::folded(&lines), expected);
-    }
 }

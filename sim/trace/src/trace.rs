@@ -5,6 +5,7 @@ mod application;
 mod cone;
 mod description;
 mod finish;
+pub(crate) mod folding;
 mod frames;
 mod highlights;
 mod recorder;

@@ -2,11 +2,33 @@
 //! happens to its clients. It is kept apart from the notes, so that a scenario has the report and
 //! the trace of its seed.
 
-use crate::notes::Note;
+use crate::trace::clock;
 use sim_core::internal::Micros;
 use sim_script::names::{client_name, server_name};
 use std::collections::BTreeMap;
+use std::fmt;
 use zk_types::SessionId;
+
+#[derive(Clone, Debug)]
+pub struct Note {
+    pub time: Micros,
+    /// The subject: a server (`s1`), a client (`c1`), `all` or `fault`.
+    pub who: String,
+    pub what: String,
+}
+
+impl Note {
+    /// Its line, without the time.
+    pub fn text(&self) -> String {
+        format!("{} {}", self.who, self.what)
+    }
+}
+
+impl fmt::Display for Note {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", clock(self.time), self.text())
+    }
+}
 
 /// The default keeps nothing.
 #[derive(Clone, Debug, Default)]
@@ -22,7 +44,7 @@ impl Transcript {
         self.is_kept = true;
     }
 
-    pub fn add(&mut self, time: Micros, who: &str, what: impl std::fmt::Display) {
+    pub fn add(&mut self, time: Micros, who: &str, what: impl fmt::Display) {
         if self.is_kept {
             let (who, what) = (who.to_owned(), what.to_string());
             self.lines.push(Note { time, who, what });

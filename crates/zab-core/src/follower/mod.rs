@@ -147,6 +147,8 @@ impl Follower {
     }
 
     fn new(cx: &Context, vote: Vote) -> Self {
+        let allowance = ALLOWANCE_MIN;
+        zk_types::mutant!("allowance-assumed", allowance = 8);
         Follower {
             vote,
             round: cx.round,
@@ -156,7 +158,7 @@ impl Follower {
             epoch: Epoch(0),
             acked: Zxid::ZERO,
             late_chunks: 0,
-            allowance: zk_types::mutant!("allowance-assumed", ALLOWANCE_MIN, 8),
+            allowance,
             leader_history: History::default(),
             readmission: Readmission::None,
             syncs: VecDeque::new(),

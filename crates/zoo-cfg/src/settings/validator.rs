@@ -2,9 +2,8 @@
 
 use super::{ConfigError, Place, Warning, redacted};
 use crate::keys::{Class, Key, Origin, Reads, find_key, supported_key};
-use crate::spelling::{is_restricting_switch, means_off};
+use crate::spelling::{is_restricting_switch, means_off, unknown_tls_key};
 use crate::text::{hint, syntax_hint, visible};
-use crate::unused_tls::unknown_key;
 use std::time::Duration;
 use vivarium_log::parse;
 
@@ -51,7 +50,7 @@ impl Validator {
                 expected: format!("true or false{}", hint(&value)),
             });
         }
-        if let Some(why) = unknown_key(key) {
+        if let Some(why) = unknown_tls_key(key) {
             let text = format!("{place}: {} has no effect: {why}", visible(key));
             self.warnings.push(Warning::actionable(text));
             return Ok(Some(value));

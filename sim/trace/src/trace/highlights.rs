@@ -1,8 +1,8 @@
 //! Selects the few events that a failure report prints.
 
+use super::folding::{folded, last_line};
 use super::relevance::names;
 use super::{EventId, Kind, LaneId, Trace, TraceEvent};
-use crate::story::folded;
 use sim_oracles::rule::Family;
 use sim_oracles::violation::Violation;
 use sim_script::scenario::Verdict;
@@ -79,7 +79,7 @@ impl Trace {
         }
         let events = chosen.into_iter().filter_map(|id| self.event(id));
         let mut lines = Vec::from_iter(events.map(|event| (event.time, self.label(event))));
-        lines.push((broken.time, crate::story::last_line(violation)));
+        lines.push((broken.time, last_line(violation)));
         folded(&lines)
     }
 
