@@ -148,33 +148,36 @@ impl Client {
             let since = search().cut_short_at.map_or(start, |at| at.max(start));
             runtime.now() - since < GRACE_PERIOD
         };
-        let mut may_serve_soon = false;
+        let has = |faults: &[ServerFault], reason| faults.iter().any(|it| it.reason == reason);
+        let may_serve_soon =
+            |faults: &[_]| has(faults, Reason::NoQuorum) || has(faults, Reason::TurnedAway);
+        let mut faults = Vec::new();
         loop {
-            let is_decided = |latest: &Published| {
-                let all_failed = latest.search.attempts_left == 0 && !may_serve_soon;
-                all_failed || latest.session.state != ConnectionState::Connecting
-            };
-            let decided = runtime.timeout(PROBE_INTERVAL, latest.wait_for(is_decided));
-            let timed_out = decided.await.is_none();
+            let search_ends = latest.wait_for(|latest| {
+                latest.session.state != ConnectionState::Connecting
+                    || latest.search.attempts_left == 0 && !may_serve_soon(&faults)
+            });
+            let is_searching = runtime.timeout(PROBE_INTERVAL, search_ends).await.is_none();
             if let Some(outcome) = self.outcome_of_search() {
                 return outcome;
             }
-            let is_patient = in_grace_period();
-            if timed_out && (is_patient || !self.all_unresponsive().await || in_grace_period()) {
+            let had_grace = in_grace_period();
+            if is_searching && (had_grace || !self.all_unresponsive().await || in_grace_period()) {
                 continue;
             }
-            let faults = self.faults().await;
+            faults = self.faults().await;
             // Probes take time, in which the client may have connected.
             if let Some(outcome) = self.outcome_of_search() {
                 return outcome;
             }
-            let any = |reason| faults.iter().any(|fault| fault.reason == reason);
-            may_serve_soon = any(Reason::NoQuorum) || any(Reason::TurnedAway);
-            // Behind a balancer, the first probe may have gone to a silent server.
-            let is_slow = any(Reason::NoSession) && search().attempts_left > 0;
-            if !(is_slow || may_serve_soon && is_patient) {
-                return Err(OpenError::Unserved(faults));
+            if had_grace && may_serve_soon(&faults) {
+                continue;
             }
+            // Behind a balancer, the first probe may have gone to a silent server.
+            if has(&faults, Reason::NoSession) && search().attempts_left > 0 {
+                continue;
+            }
+            return Err(OpenError::Unserved(faults));
         }
     }
 

@@ -2,14 +2,17 @@
 //! model's. Sources: the README of `session`, and `docs/zab/leases.md`.
 //!
 //! The model keeps its data in `session`'s types, but computes nothing with their methods. Times
-//! are microseconds on the clock of the server that takes the step.
+//! are on the clock of the server that takes the step.
 
 mod leader;
 mod server;
 mod tables;
+mod time;
 
 use self::leader::Term;
 use self::server::Reports;
+use self::time::Span;
+pub(crate) use self::time::Time;
 use crate::observation::{LeaseState, Limits};
 use crate::quorum_model::QuorumModel;
 use crate::rule::Rule;
@@ -17,8 +20,7 @@ use crate::violation::Violation;
 use session::lease::ActivityTable;
 use session::lease::journal::Step;
 use std::collections::BTreeMap;
-use std::time::Duration;
-use zk_types::{Instant, SessionId};
+use zk_types::SessionId;
 
 #[derive(Clone, Default)]
 pub(crate) struct Leases {
@@ -35,7 +37,7 @@ struct Process {
 /// Where and when steps are taken.
 pub(crate) struct Context<'c> {
     pub(crate) server: usize,
-    pub(crate) now: i64,
+    pub(crate) now: Time,
     /// The event number.
     pub(crate) order: u64,
     pub(crate) quorums: &'c QuorumModel,
@@ -107,8 +109,8 @@ impl Process {
     fn replay(&mut self, step: Step, cx: &Context<'_>) -> Result<(), Violation> {
         match step {
             Step::Created(session) => self.reports.grant(session, cx.now),
-            Step::Reported(tag, sessions) => self.reports.on_sent(tag, sessions, cx.now),
-            Step::Confirmed(tag, terms) => self.reports.on_confirmed(tag, terms, cx.now),
+            Step::Reported { tag, sessions } => self.reports.on_sent(tag, sessions, cx.now),
+            Step::Confirmed { tag, terms } => self.reports.on_confirmed(tag, terms, cx.now),
             Step::Abandoned => self.reports.on_abandoned(),
             Step::Lost(sessions) => self.reports.check_lost(&sessions, cx)?,
             Step::TableReceived(table) => tables::replace(&mut self.copy, table),
@@ -123,8 +125,8 @@ impl Process {
                     term.on_closed(session);
                 }
             }
-            Step::TermBegan(epoch, sessions) => {
-                self.term = Some(Term::new(epoch, self.reports.tick, &sessions, cx.now));
+            Step::TermBegan { epoch, timeouts_ms } => {
+                self.term = Some(Term::new(epoch, self.reports.tick, &timeouts_ms, cx.now));
             }
             Step::Leader(step) => {
                 if let Some(term) = &mut self.term {
@@ -147,12 +149,12 @@ struct RoundTrips(Vec<RoundTrip>);
 
 #[derive(Clone)]
 struct RoundTrip {
-    shortest: i64,
-    first_end: i64,
+    shortest: Span,
+    first_end: Time,
 }
 
 impl RoundTrips {
-    fn add(&mut self, began: i64, now: i64) {
+    fn add(&mut self, began: Time, now: Time) {
         match self.0.last_mut().filter(|last| began < last.first_end) {
             Some(last) => last.shortest = last.shortest.min(now - began),
             None => self.0.push(RoundTrip {
@@ -162,25 +164,17 @@ impl RoundTrips {
         }
     }
 
-    fn usual(&self) -> Option<i64> {
+    fn usual(&self) -> Option<Span> {
         self.0.iter().rev().take(2).map(|it| it.shortest).min()
     }
 }
 
-pub(crate) fn time(at: Instant) -> i64 {
-    at.as_micros().cast_signed()
+fn ms(time: impl std::fmt::Display) -> String {
+    time.to_string()
 }
 
-fn span(duration: Duration) -> i64 {
-    i64::try_from(duration.as_micros()).unwrap_or(i64::MAX)
-}
-
-fn ms(micros: i64) -> String {
-    format!("{} ms", micros as f64 / 1e3)
-}
-
-fn ms_or_none(micros: Option<i64>) -> String {
-    micros.map_or("none".to_owned(), ms)
+fn ms_or_none(time: Option<impl std::fmt::Display>) -> String {
+    time.map_or("none".to_owned(), ms)
 }
 
 fn list(items: impl Iterator<Item = String>) -> String {

@@ -74,8 +74,11 @@ impl Leader {
                 is_quorum = zab.quorum().is_quorum(senders.collect());
                 is_quorum
             });
-            self.journal
-                .lead(|| LeaderStep::Table(server, copy.unwrap_or_default(), is_quorum));
+            self.journal.lead(|| LeaderStep::Table {
+                server,
+                table: copy.unwrap_or_default(),
+                completes_quorum: is_quorum,
+            });
         }
         let mut learners = zab.synced_learners(0);
         let has_table = |link| first_ping(&rounds.links, link).is_some();
@@ -135,8 +138,10 @@ impl Leader {
             let terms = Some(term.lessor.terms());
             let reports = term.lessor.end_round(now);
             let tags = reports.iter().map(|it| (it.server, it.tag.0));
-            self.journal
-                .lead(|| LeaderStep::RoundEnded(tags.collect(), terms));
+            self.journal.lead(|| LeaderStep::RoundEnded {
+                reports: tags.collect(),
+                terms,
+            });
             for Origin { server, tag } in reports {
                 let renewed = FromLeader::Renewed { tag, terms };
                 self.effects.push_back(Effect::Send(server, renewed));

@@ -152,8 +152,10 @@ impl Leader {
         logged_since: Option<Epoch>,
     ) {
         let tick = self.config.tick;
-        self.journal
-            .add(|| Step::TermBegan(epoch, sessions.iter().collect()));
+        self.journal.add(|| Step::TermBegan {
+            epoch,
+            timeouts_ms: sessions.iter().collect(),
+        });
         let lessor = match self.has_peers {
             true => Lessor::new(epoch, tick, sessions, now),
             false => Lessor::standalone(epoch, tick, sessions, &self.last_activity, now),
@@ -271,8 +273,11 @@ impl Leader {
                 let Renewal { has_clients, table } = decode(&request.body).ok()?;
                 let term = self.term.as_mut()?;
                 term.lessor.on_report(from, origin, has_clients, now);
-                self.journal
-                    .lead(|| LeaderStep::Report(from, origin.tag.0, has_clients));
+                self.journal.lead(|| LeaderStep::Report {
+                    server: from,
+                    tag: origin.tag.0,
+                    has_clients,
+                });
                 term.rounds.tables.extend(table.map(|table| (from, table)));
                 None
             }
@@ -287,7 +292,10 @@ impl Leader {
                 // meanwhile.
                 if let Some(term) = &mut self.term {
                     term.lessor.renew(session, from, now);
-                    self.journal.lead(|| LeaderStep::Renewed(session, from));
+                    self.journal.lead(|| LeaderStep::Renewed {
+                        session,
+                        server: from,
+                    });
                 }
                 Some(Submission::Revalidate {
                     from,
@@ -301,7 +309,10 @@ impl Leader {
                 if let Some(term) = &mut self.term {
                     for session in sessions {
                         term.lessor.renew(session, from, now);
-                        self.journal.lead(|| LeaderStep::Renewed(session, from));
+                        self.journal.lead(|| LeaderStep::Renewed {
+                            session,
+                            server: from,
+                        });
                     }
                 }
                 None

@@ -57,14 +57,18 @@ impl Leader {
             matches!(decode::<(Vec<(SessionId, i32)>, bool)>(body), Ok((_, true)));
         for (session, timeout_ms) in sessions {
             self.term().lessor.raise_timeout(session, timeout_ms);
-            self.journal
-                .lead(|| LeaderStep::Raised(session, timeout_ms));
+            self.journal.lead(|| LeaderStep::Raised {
+                session,
+                timeout_ms,
+            });
             if !reports_activity {
                 self.term()
                     .lessor
                     .renew(session, origin.server, context.now);
-                self.journal
-                    .lead(|| LeaderStep::Renewed(session, origin.server));
+                self.journal.lead(|| LeaderStep::Renewed {
+                    session,
+                    server: origin.server,
+                });
             }
         }
         let answer = FromLeader::Rejoined {
@@ -89,8 +93,11 @@ impl Leader {
         if !is_live {
             return Verdict::Expired;
         }
-        self.journal
-            .lead(|| LeaderStep::Started(session, timeout_ms, to));
+        self.journal.lead(|| LeaderStep::Started {
+            session,
+            timeout_ms,
+            server: to,
+        });
         let term = self.term();
         term.lessor
             .start(session, timeout_ms, Some(to), context.now);

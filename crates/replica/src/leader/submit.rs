@@ -264,8 +264,11 @@ impl Leader {
                 term.lessor
                     .start(request.session, timeout_ms, Some(from), context.now);
                 term.owners.set(request.session, from);
-                self.journal
-                    .lead(|| LeaderStep::Started(request.session, timeout_ms, from));
+                self.journal.lead(|| LeaderStep::Started {
+                    session: request.session,
+                    timeout_ms,
+                    server: from,
+                });
                 Ok(())
             }
             Op::Create(_)

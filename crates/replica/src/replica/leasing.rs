@@ -58,9 +58,10 @@ impl Replica {
                 .is_some();
             let copy = self.leader.journal().0.is_some().then(|| sessions.clone());
             let tag = self.order.begin_report(now, sessions);
-            self.leader
-                .journal()
-                .add(|| Step::Reported(tag.0, copy.unwrap_or_default()));
+            self.leader.journal().add(|| Step::Reported {
+                tag: tag.0,
+                sessions: copy.unwrap_or_default(),
+            });
             self.uplink.pacer.on_probe(tag.0, now);
             let request = ForwardedRequest::of_server(tag, RENEW, &Renewal { has_clients, table });
             self.send_to_leader(ToLeader::Request(request));
@@ -95,7 +96,9 @@ impl Replica {
     /// A leader of an older release states no terms, and is assumed to have this server's tick.
     pub(super) fn on_renewed(&mut self, tag: RequestTag, terms: Option<Terms>) {
         let terms = terms.unwrap_or(Terms::new(self.config.tick));
-        self.leader.journal().add(|| Step::Confirmed(tag.0, terms));
+        self.leader
+            .journal()
+            .add(|| Step::Confirmed { tag: tag.0, terms });
         let Some((report, lost)) = self.order.confirm_report(tag, terms) else {
             return;
         };

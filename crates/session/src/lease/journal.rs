@@ -4,13 +4,19 @@ use super::{ActivityTable, Terms};
 use alloc::vec::Vec;
 use zk_types::{Epoch, ServerId, SessionId};
 
-/// Timeouts are in milliseconds, and a `u64` is a report's tag.
+/// A `tag` identifies one of a server's reports.
 #[derive(Clone, Debug)]
 pub enum Step {
     /// This server has asked for a new global session.
     Created(SessionId),
-    Reported(u64, Vec<SessionId>),
-    Confirmed(u64, Terms),
+    Reported {
+        tag: u64,
+        sessions: Vec<SessionId>,
+    },
+    Confirmed {
+        tag: u64,
+        terms: Terms,
+    },
     Abandoned,
     /// What the last confirmation or abandonment left to report again.
     Lost(Vec<SessionId>),
@@ -18,23 +24,46 @@ pub enum Step {
     ChangesReceived(ActivityTable),
     TableDropped,
     Closed(SessionId),
-    TermBegan(Epoch, Vec<(SessionId, i32)>),
+    TermBegan {
+        epoch: Epoch,
+        timeouts_ms: Vec<(SessionId, i32)>,
+    },
     Leader(LeaderStep),
     TermEnded,
 }
 
 #[derive(Clone, Debug)]
 pub enum LeaderStep {
-    Started(SessionId, i32, ServerId),
-    Renewed(SessionId, ServerId),
-    Raised(SessionId, i32),
+    Started {
+        session: SessionId,
+        timeout_ms: i32,
+        server: ServerId,
+    },
+    Renewed {
+        session: SessionId,
+        server: ServerId,
+    },
+    Raised {
+        session: SessionId,
+        timeout_ms: i32,
+    },
     Closing(SessionId),
-    /// With whether the server has clients.
-    Report(ServerId, u64, bool),
-    /// With whether the leader took this table to complete a quorum.
-    Table(ServerId, ActivityTable, bool),
+    Report {
+        server: ServerId,
+        tag: u64,
+        has_clients: bool,
+    },
+    Table {
+        server: ServerId,
+        table: ActivityTable,
+        completes_quorum: bool,
+    },
     RoundBegan(ActivityTable),
-    RoundEnded(Vec<(ServerId, u64)>, Option<Terms>),
+    RoundEnded {
+        /// Each report's server and tag.
+        reports: Vec<(ServerId, u64)>,
+        terms: Option<Terms>,
+    },
     Expired(Vec<SessionId>),
 }
 

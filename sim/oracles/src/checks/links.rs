@@ -115,7 +115,7 @@ impl Oracles {
         links.find_witnesses(quorums);
         let cx = leases::Context {
             server,
-            now: leases::time(state.now),
+            now: leases::Time::of(state.now),
             order,
             quorums,
             confirmed_ping: &|| links.confirmed_ping(order, quorums),

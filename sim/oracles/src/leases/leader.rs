@@ -1,6 +1,6 @@
 //! The model of a leader's term: its activity table, its rounds, and the handover.
 
-use super::{Context, RoundTrips, list, ms_or_none, session_names, span, tables, time};
+use super::{Context, RoundTrips, Span, Time, list, ms_or_none, session_names, tables};
 use crate::quorum_model::{Servers, bit, index_of, names};
 use crate::rule::Rule;
 use crate::violation::Violation;
@@ -9,14 +9,13 @@ use session::lease::journal::LeaderStep;
 use session::lease::{Activity, ActivityTable, Terms};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem;
-use std::time::Duration;
 use zk_types::{Epoch, ServerId, SessionId};
 
 #[derive(Clone)]
 pub(super) struct Term {
     epoch: Epoch,
-    start: i64,
-    grace: i64,
+    start: Time,
+    grace: Span,
     pub(super) table: ActivityTable,
     closing: BTreeSet<SessionId>,
     /// The sum of all rounds' changes.
@@ -33,7 +32,7 @@ pub(super) struct Term {
 #[derive(Clone, Default)]
 struct Round {
     number: u64,
-    began: i64,
+    began: Time,
     /// The event number at that time.
     order: u64,
     reports: Vec<(ServerId, u64)>,
@@ -50,16 +49,18 @@ enum Cause {
     Handover,
 }
 
-fn terms(grace: i64) -> Option<Terms> {
-    Some(Terms::new(Duration::from_micros(grace.cast_unsigned())))
-}
-
-fn whole_ms(micros: i64) -> i32 {
-    i32::try_from(micros / 1_000).expect("a short grace")
+fn terms(grace: Span) -> Option<Terms> {
+    Some(Terms::new(grace.duration()))
 }
 
 impl Term {
-    pub(super) fn new(epoch: Epoch, grace: i64, sessions: &[(SessionId, i32)], at: i64) -> Self {
+    pub(super) fn new(
+        epoch: Epoch,
+        grace: Span,
+        sessions: &[(SessionId, i32)],
+        start: Time,
+    ) -> Self {
+        let Time(at) = start;
         let full = |&(id, timeout_ms): &(SessionId, i32)| {
             (
                 id,
@@ -75,7 +76,7 @@ impl Term {
         table.sessions.extend(sessions.iter().map(full));
         Term {
             epoch,
-            start: at,
+            start,
             grace,
             table,
             closing: BTreeSet::new(),
@@ -104,9 +105,13 @@ impl Term {
     }
 
     pub(super) fn replay(&mut self, step: LeaderStep, cx: &Context<'_>) -> Result<(), Violation> {
-        let (sessions, at) = (&mut self.table.sessions, cx.now);
+        let (sessions, Time(at)) = (&mut self.table.sessions, cx.now);
         match step {
-            LeaderStep::Started(id, asked_ms, server) => {
+            LeaderStep::Started {
+                session: id,
+                timeout_ms: asked_ms,
+                server,
+            } => {
                 let timeout_ms = sessions
                     .get(&id)
                     .map_or(asked_ms, |it| it.timeout_ms.max(asked_ms));
@@ -119,7 +124,10 @@ impl Term {
                     },
                 );
             }
-            LeaderStep::Renewed(id, server) => {
+            LeaderStep::Renewed {
+                session: id,
+                server,
+            } => {
                 if let Some(it) = sessions
                     .get_mut(&id)
                     .filter(|_| !self.closing.contains(&id))
@@ -127,7 +135,10 @@ impl Term {
                     (it.at, it.server) = (at, Some(server));
                 }
             }
-            LeaderStep::Raised(id, timeout_ms) => {
+            LeaderStep::Raised {
+                session: id,
+                timeout_ms,
+            } => {
                 if let Some(it) = sessions.get_mut(&id) {
                     it.timeout_ms = it.timeout_ms.max(timeout_ms);
                 }
@@ -135,13 +146,21 @@ impl Term {
             LeaderStep::Closing(id) => self
                 .closing
                 .extend(sessions.contains_key(&id).then_some(id)),
-            LeaderStep::Report(server, tag, has_clients) => {
+            LeaderStep::Report {
+                server,
+                tag,
+                has_clients,
+            } => {
                 self.table.reports.insert(server, has_clients.then_some(at));
                 self.waiting.push((server, tag));
             }
-            LeaderStep::Table(server, table, ends) => self.hand_over(server, table, ends, cx)?,
+            LeaderStep::Table {
+                server,
+                table,
+                completes_quorum,
+            } => self.hand_over(server, table, completes_quorum, cx)?,
             LeaderStep::RoundBegan(changes) => self.begin_round(changes, cx)?,
-            LeaderStep::RoundEnded(reports, terms) => self.end_round(&reports, terms, cx)?,
+            LeaderStep::RoundEnded { reports, terms } => self.end_round(&reports, terms, cx)?,
             LeaderStep::Expired(sessions) => self.expire(&sessions, cx)?,
         }
         Ok(())
@@ -161,8 +180,8 @@ impl Term {
         let counts = table.version.is_some_and(|(epoch, _)| epoch < self.epoch);
         if counts {
             let graces = received.iter().filter_map(|(_, it)| tables::grace(it));
-            let surplus = tables::grace(&table).map_or(0, whole_ms)
-                - whole_ms(graces.fold(self.grace, i64::max));
+            let surplus = tables::grace(&table).map_or(0, Span::whole_ms)
+                - graces.fold(self.grace, Span::max).whole_ms();
             if surplus > 0 {
                 self.table.terms = table.terms;
                 for activity in self.table.sessions.values_mut() {
@@ -197,9 +216,10 @@ impl Term {
 
     /// At the start of the term, each silence is as long as in the earlier table.
     fn inherit(&mut self, earlier: &ActivityTable) {
-        let moved = |at: i64| at.min(earlier.as_of) + self.start - earlier.as_of;
+        let silence = |at| (Time(earlier.as_of) - Time(at)).max(Span::ZERO);
+        let moved = |at| (self.start - silence(at)).0;
         let surplus_ms =
-            tables::grace(earlier).map_or(0, |grace| whole_ms(grace) - whole_ms(self.grace));
+            tables::grace(earlier).map_or(0, |grace| grace.whole_ms() - self.grace.whole_ms());
         for (id, own) in &mut self.table.sessions {
             if let Some(old) = earlier.sessions.get(id) {
                 own.timeout_ms = own.timeout_ms.max(old.timeout_ms + surplus_ms);
@@ -255,12 +275,12 @@ impl Term {
                     .map(|(id, tag)| format!("s{}'s report {tag:#x}", id.0)),
             )
         })?;
-        let graces = (stated.map(|it| span(it.grace())), Some(self.grace));
+        let graces = (stated.map(|it| Span::of(it.grace())), Some(self.grace));
         cx.compare(rule, "confirms reports with a grace of", graces, ms_or_none)?;
 
         self.cause = self.cause.max(Cause::RoundEnd);
         self.skip_outage(round.began);
-        self.table.as_of = self.table.as_of.max(round.began);
+        self.table.as_of = self.table.as_of.max(round.began.0);
         self.skip_outage(cx.now);
         if Some(round.began - self.start) > tables::grace(&self.table) {
             self.table.terms = terms(self.grace);
@@ -270,26 +290,26 @@ impl Term {
     }
 
     /// A gap of more than a tick and a round trip is not silence.
-    fn skip_outage(&mut self, end: i64) {
-        let gap = end - self.table.as_of;
-        if gap > self.grace + self.round_trips.usual().unwrap_or(0) {
+    fn skip_outage(&mut self, end: Time) {
+        let gap = end - Time(self.table.as_of);
+        if gap > self.grace + self.round_trips.usual().unwrap_or(Span::ZERO) {
             let sessions = self.table.sessions.values_mut().map(|it| &mut it.at);
             for at in sessions.chain(self.table.reports.values_mut().flatten()) {
-                *at += (end - *at).clamp(0, gap);
+                *at += (end - Time(*at)).clamp(Span::ZERO, gap).0;
             }
-            self.table.as_of = end;
+            self.table.as_of = end.0;
         }
     }
 
     /// For each live session, the first quarter tick of the term after its timeout and the grace.
-    fn deadlines(&self) -> impl Iterator<Item = (SessionId, i64)> {
+    fn deadlines(&self) -> impl Iterator<Item = (SessionId, Time)> {
         let live = self
             .table
             .sessions
             .iter()
             .filter(|(id, _)| !self.closing.contains(id));
         live.map(|(id, it)| {
-            let due = (it.at + i64::from(it.timeout_ms) * 1_000 + self.grace).max(self.start);
+            let due = (Time(it.at) + Span::from_ms(it.timeout_ms) + self.grace).max(self.start);
             let quarter = self.grace / 4;
             (*id, due + quarter - (due - self.start) % quarter)
         })
@@ -300,12 +320,14 @@ impl Term {
         let mut expected = BTreeSet::new();
         for (id, _) in due {
             let it = self.table.sessions.get_mut(&id).expect("it has a deadline");
-            let ping_interval = i64::from(it.timeout_ms) * 1_000 / 3 + self.grace / 2;
+            let ping_interval = Span::from_ms(it.timeout_ms) / 3 + self.grace / 2;
             match it
                 .server
                 .and_then(|server| *self.table.reports.get(&server)?)
             {
-                Some(last) if (1..ping_interval).contains(&(last - it.at)) => it.at = last,
+                Some(last) if last > it.at && Time(last) < Time(it.at) + ping_interval => {
+                    it.at = last
+                }
                 Some(_) | None => expected.extend([id]),
             }
         }
@@ -348,7 +370,7 @@ impl Term {
         tables::compare(rule, what, table, &self.table, cx)?;
         let mut seen = BTreeMap::new();
         for bucket in expiry.buckets() {
-            seen.extend(bucket.sessions.iter().map(|id| (*id, time(bucket.at))));
+            seen.extend(bucket.sessions.iter().map(|id| (*id, Time::of(bucket.at))));
         }
         let closing = self.closing.iter().map(|id| (*id, None));
         for (id, expected) in self

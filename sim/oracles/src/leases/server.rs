@@ -1,52 +1,57 @@
 //! The model of a server's reports, and of what their confirmations allow.
 
-use super::{Context, RoundTrips, list, ms, ms_or_none, session_names, span, time};
+use super::{Context, RoundTrips, Span, Time, list, ms, ms_or_none, session_names};
 use crate::observation::{LeaseState, Limits};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use session::lease::{Lease, Terms};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
-use std::time::Duration;
 use zk_types::{Instant, SessionId};
 
 #[derive(Clone, Default)]
 pub(super) struct Reports {
-    pub(super) tick: i64,
-    sync_timeout: i64,
+    pub(super) tick: Span,
+    sync_timeout: Span,
     /// Zero until the current leader has stated one.
-    grace: i64,
+    grace: Span,
     unconfirmed: Vec<Report>,
     lost: BTreeSet<SessionId>,
-    /// When the last confirmed report was sent, and when its confirmation arrived.
-    confirmed: Option<(i64, i64)>,
+    confirmed: Option<LastConfirmed>,
     round_trips: RoundTrips,
     /// When each session's lease ends, without the third of its timeout.
-    granted: BTreeMap<SessionId, i64>,
+    granted: BTreeMap<SessionId, Time>,
 }
 
 #[derive(Clone)]
 struct Report {
     tag: u64,
-    sent_at: i64,
+    sent_at: Time,
     sessions: Vec<SessionId>,
+}
+
+#[derive(Clone, Copy)]
+struct LastConfirmed {
+    sent_at: Time,
+    /// When the confirmation arrived.
+    heard_at: Time,
 }
 
 impl Reports {
     pub(super) fn new(limits: Limits) -> Self {
         Reports {
-            tick: limits.tick.cast_signed(),
-            sync_timeout: limits.sync_timeout.cast_signed(),
+            tick: Span(limits.tick.cast_signed()),
+            sync_timeout: Span(limits.sync_timeout.cast_signed()),
             ..Reports::default()
         }
     }
 
-    pub(super) fn grant(&mut self, session: SessionId, since: i64) {
+    pub(super) fn grant(&mut self, session: SessionId, since: Time) {
         let end = self.granted.entry(session).or_default();
         *end = (since + self.grace * 3 / 4).max(*end);
     }
 
-    pub(super) fn on_sent(&mut self, tag: u64, sessions: Vec<SessionId>, sent_at: i64) {
+    pub(super) fn on_sent(&mut self, tag: u64, sessions: Vec<SessionId>, sent_at: Time) {
         self.unconfirmed.push(Report {
             tag,
             sent_at,
@@ -54,14 +59,17 @@ impl Reports {
         });
     }
 
-    pub(super) fn on_confirmed(&mut self, tag: u64, terms: Terms, now: i64) {
+    pub(super) fn on_confirmed(&mut self, tag: u64, terms: Terms, now: Time) {
         let Some(index) = self.unconfirmed.iter().position(|it| it.tag == tag) else {
             return;
         };
         let report = self.unconfirmed.remove(index);
         self.lose(index);
-        self.grace = span(terms.grace()).min(self.tick);
-        self.confirmed = Some((report.sent_at, now));
+        self.grace = Span::of(terms.grace()).min(self.tick);
+        self.confirmed = Some(LastConfirmed {
+            sent_at: report.sent_at,
+            heard_at: now,
+        });
         self.round_trips.add(report.sent_at, now);
         for session in report.sessions {
             self.grant(session, report.sent_at);
@@ -94,10 +102,10 @@ impl Reports {
         state: &mut LeaseState<'_>,
         cx: &Context<'_>,
     ) -> Result<(), Violation> {
-        let seen = state.lease.unconfirmed().map(|it| time(it.sent_at));
+        let seen = state.lease.unconfirmed().map(|it| Time::of(it.sent_at));
         let expected = self.unconfirmed.iter().map(|it| it.sent_at);
         let what = "awaits confirmations for the reports of these times:";
-        let text = |times: Vec<i64>| list(times.into_iter().map(ms));
+        let text = |times: Vec<Time>| list(times.into_iter().map(ms));
         cx.compare(
             Rule::ReportRepeated,
             what,
@@ -105,16 +113,17 @@ impl Reports {
             text,
         )?;
         for (session, timeout_ms, until) in &mut state.ends {
-            let third = i64::from(timeout_ms) * 1_000 / 3;
+            let third = Span::from_ms(timeout_ms) / 3;
             // The server rounds the two parts separately.
-            let allowed = self.granted.get(&session).map_or(0, |end| end + third + 1);
-            if time(until) > allowed {
+            let end = self.granted.get(&session);
+            let allowed = end.map_or(Time(0), |end| *end + third + Span::MICROSECOND);
+            if Time::of(until) > allowed {
                 let what = format!(
                     "may answer session {:#x} until {} on its clock; expected at most {}: a third of \
                      {timeout_ms} ms and 3/4 of the grace after it sent the last confirmed report of it",
                     session.0,
-                    ms(time(until)),
-                    ms(allowed)
+                    Time::of(until),
+                    allowed
                 );
                 return Err(Rule::LeaseFromReport.violated_by(cx.server, &what));
             }
@@ -126,20 +135,21 @@ impl Reports {
     fn check_times(&self, lease: &Lease, cx: &Context<'_>) -> Result<(), Violation> {
         let rule = Rule::LeaseFromReport;
         rule.checked();
-        let check = |what: &str, seen, expected| cx.compare(rule, what, (time(seen), expected), ms);
-        let timeout = |third: i64| Duration::from_micros(3 * third.cast_unsigned());
+        let check =
+            |what: &str, seen, expected| cx.compare(rule, what, (Time::of(seen), expected), ms);
+        let timeout = |third: Span| (third * 3).duration();
         let what = "would answer a session with a timeout of three ticks, from its report on, for";
         let seen = lease.send_until(Instant::ZERO, timeout(self.tick));
-        check(what, seen, self.tick + self.grace * 3 / 4)?;
+        check(what, seen, Time(0) + self.tick + self.grace * 3 / 4)?;
         let what = "takes the shortest timeout that it can keep confirmed to be";
-        let expected = self.round_trips.usual().map(|took| 7 * took);
+        let expected = self.round_trips.usual().map(|took| took * 7);
         cx.compare(
             rule,
             what,
-            (lease.timeout_min().map(span), expected),
+            (lease.timeout_min().map(Span::of), expected),
             ms_or_none,
         )?;
-        let Some((sent_at, heard_at)) = self.confirmed else {
+        let Some(LastConfirmed { sent_at, heard_at }) = self.confirmed else {
             return Ok(());
         };
         check(
@@ -154,13 +164,10 @@ impl Reports {
             heard_at + self.sync_timeout,
         )?;
         let what = "would close an old connection with a timeout of six ticks at";
-        let seen = lease.close_at(Instant::ZERO, timeout(2 * self.tick));
-        check(what, seen, sent_at + 4 * self.tick)?;
+        let seen = lease.close_at(Instant::ZERO, timeout(self.tick * 2));
+        check(what, seen, sent_at + self.tick * 4)?;
         let what = "would close a new connection with a timeout of 1.5 ticks at";
-        let seen = lease.close_at(
-            Instant::from_micros(cx.now.cast_unsigned()),
-            timeout(self.tick / 2),
-        );
+        let seen = lease.close_at(cx.now.instant(), timeout(self.tick / 2));
         check(what, seen, cx.now + self.tick * 3 / 2)
     }
 }

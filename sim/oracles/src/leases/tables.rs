@@ -1,13 +1,13 @@
 //! Copies and compares activity tables.
 
-use super::{Context, ms, ms_or_none, span};
+use super::{Context, Span, Time, ms, ms_or_none};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use session::lease::{Activity, ActivityTable};
 use zk_types::Epoch;
 
-pub(super) fn grace(table: &ActivityTable) -> Option<i64> {
-    table.terms.map(|terms| span(terms.grace()))
+pub(super) fn grace(table: &ActivityTable) -> Option<Span> {
+    table.terms.map(|terms| Span::of(terms.grace()))
 }
 
 /// A longer grace outlives the table that stated it.
@@ -59,12 +59,12 @@ pub(super) fn compare(
         cx.compare(rule, what, entries, |report| match report {
             None => "missing".to_owned(),
             Some(None) => "one without clients".to_owned(),
-            Some(Some(at)) => format!("at {}", ms(*at)),
+            Some(Some(at)) => format!("at {}", Time(*at)),
         })?;
     }
     let versions = (seen.version, expected.version);
     cx.compare(rule, format!("{what} of"), versions, version_text)?;
-    let times = (seen.as_of, expected.as_of);
+    let times = (Time(seen.as_of), Time(expected.as_of));
     cx.compare(rule, format!("{what} that counts silence until"), times, ms)?;
     let graces = (grace(seen), grace(expected));
     cx.compare(rule, format!("{what} whose grace is"), graces, ms_or_none)
@@ -85,6 +85,6 @@ fn activity_text(activity: Option<&Activity>) -> String {
         Some(id) => format!("reported by s{}", id.0),
         None => "assumed".to_owned(),
     };
-    let (at, timeout) = (ms(activity.at), activity.timeout_ms);
+    let (at, timeout) = (Time(activity.at), activity.timeout_ms);
     format!("last active at {at} ({source}) with a timeout of {timeout} ms")
 }

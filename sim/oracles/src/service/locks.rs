@@ -193,6 +193,11 @@ impl Service {
         let elapsed = self.ports[moment.leader]
             .clock
             .elapsed(previous.time, moment.time);
+        // A server reports twice per tick, and a leader does not count a gap of a whole tick as
+        // silence. Both limits have a margin of a tenth of a tick.
+        let report_interval = tick / 2;
+        let longest_report_delay = tick * 6 / 10;
+        let shortest_outage = tick * 9 / 10;
         for (id, _) in leader.sessions() {
             let Some(session) = self.sessions.get_mut(&id) else {
                 continue;
@@ -210,12 +215,12 @@ impl Service {
             } else if is_new_term {
                 // A voter learns that a round was confirmed only with the next one.
                 silence.counted.saturating_sub(tick)
-            } else if elapsed > tick * 9 / 10 {
-                silence.counted.saturating_sub(tick / 2)
+            } else if elapsed > shortest_outage {
+                silence.counted.saturating_sub(report_interval)
             } else {
                 silence.counted + elapsed
             };
-            if moment.time > silence.since + tick * 6 / 10 {
+            if moment.time > silence.since + longest_report_delay {
                 silence.unreported &= !moment.servers;
             }
             if silence.counted > session.longest_timeout {
