@@ -131,7 +131,7 @@ fn a_restore_into_new_directories_ends_a_shared_history_id() {
 
 /// A writer stores an increasing counter in ten znodes in turn, so a consistent backup has ten
 /// consecutive numbers.
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_backup_during_writes_is_consistent() {
     let home = TestDir::new();
     let mut zk = AdminServer::start(&home);
@@ -354,7 +354,7 @@ fn a_terminal_is_asked_before_deletions_and_sees_progress() {
     zk.server.stop();
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn an_incomplete_restore_shows_in_status_until_it_is_repeated() {
     let home = TestDir::new();
     let mut zk = AdminServer::start(&home);
@@ -553,7 +553,7 @@ fn an_https_port_rejects_plain_text() {
     );
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_backup_that_does_not_fit_changes_nothing() {
     let (home, small_home) = (TestDir::new(), TestDir::new());
     let mut zk = AdminServer::start(&home);

@@ -247,7 +247,7 @@ fn only_the_super_user_sees_the_load_and_evicts() {
     server.stop();
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn the_super_user_sheds_connections_and_their_sessions_stay() {
     let home = TestDir::new();
     let (mut server, port) = start_server(&home);
@@ -278,7 +278,7 @@ async fn the_super_user_sheds_connections_and_their_sessions_stay() {
     server.stop();
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn anonymous_users_see_no_protected_name_and_no_digest() {
     let home = TestDir::new();
     let (mut server, port) = start_server(&home);

@@ -7,7 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use vivarium_client::{Acl, Auth, Client, ConnectSettings, CreateMode, Perms};
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn every_run_of_an_ensemble_with_a_killed_server_replays_without_a_difference() {
     let ports = free_ports::<6>();
     let homes = [TestDir::new(), TestDir::new(), TestDir::new()];
@@ -43,7 +43,7 @@ async fn every_run_of_an_ensemble_with_a_killed_server_replays_without_a_differe
     }
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_flipped_byte_in_a_recording_is_found_wherever_it_is() {
     let home = TestDir::new();
     let mut server = serve(&home, &home.standalone(""));
@@ -70,7 +70,7 @@ async fn a_flipped_byte_in_a_recording_is_found_wherever_it_is() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn authentication_replays_without_recorded_passwords() {
     let home = TestDir::new();
     let users = home.path().join("users");
@@ -125,7 +125,7 @@ fn a_server_that_cannot_record_says_so_and_serves() {
     );
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_recording_that_is_full_ends_and_the_server_goes_on() {
     let home = TestDir::new();
     let directory = recordings(&home).display().to_string();

@@ -18,7 +18,7 @@ fn config(home: &TestDir, secrets: Option<&str>, more: &str) -> String {
     home.standalone(&format!("vivarium.sessionSecretsFile={file}\n{more}"))
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn only_the_owner_resumes_a_session_and_no_log_or_recording_tells_how() {
     let home = TestDir::new();
     let file =

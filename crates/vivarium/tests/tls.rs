@@ -204,7 +204,7 @@ async fn connect(server: &Process) -> Client {
     client
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn the_admin_port_lists_tls_clients_separately() {
     let home = TestDir::new();
     let settings = "admin.enableServer=true\nadmin.serverPort=0\n";
@@ -223,7 +223,7 @@ async fn the_admin_port_lists_tls_clients_separately() {
     server.stop();
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn stalled_and_malformed_handshakes_do_not_affect_other_clients() {
     rlimit::increase_nofile_limit(u64::MAX).unwrap();
     let home = TestDir::new();

@@ -64,7 +64,9 @@ macro_rules! encrypted {
 }
 
 fn block_on(test: std::pin::Pin<Box<dyn Future<Output = ()>>>) {
-    let runtime = shells::runtime();
+    // Tests block on servers and sockets, so their clients need a thread to keep their sessions.
+    let mut runtime = tokio::runtime::Builder::new_multi_thread();
+    let runtime = runtime.worker_threads(1).enable_all().build().unwrap();
     let limited = async { tokio::time::timeout(crate::support::settings::TIMEOUT, test).await };
     runtime.block_on(limited).unwrap();
 }
