@@ -52,7 +52,33 @@ jobs:
       - run: rustup toolchain install
       - run: rustup target add thumbv7em-none-eabihf wasm32-unknown-unknown aarch64-apple-darwin x86_64-pc-windows-gnu
       - uses: Swatinem/rust-cache@v2
-      - run: cargo --locked xtask ci --long
+      - run: cargo --locked xtask ci --long --strict
+
+  deep:
+    if: github.event_name == 'schedule'
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - name: properties
+            run: "PROPTEST_CASES=1000 cargo --locked xtask test -p vivarium-sim --only consistency::"
+          # Each mutant has its turn every two weeks.
+          - name: mutants
+            run: cargo --locked xtask simulate mutants --seconds 300 --share $(($(date +%s) / 86400 % 14 + 1))/14
+          - name: coverage
+            run: rustup component add llvm-tools && cargo --locked xtask simulate coverage
+          - name: sweep
+            run: cargo --locked xtask simulate sweep --jobs $(nproc)
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install
+      - uses: Swatinem/rust-cache@v2
+        with:
+          key: ${{ matrix.name }}
+      - run: ${{ matrix.run }}
 
   interop:
     if: github.event_name == 'schedule'
@@ -65,7 +91,7 @@ jobs:
           fetch-depth: 0
       - run: rustup toolchain install
       - uses: Swatinem/rust-cache@v2
-      - run: cargo --locked xtask interop --only kazoo,curator,upgrade
+      - run: cargo --locked xtask interop --strict --only kazoo,curator,upgrade
 
   instructions:
     if: github.event_name == 'schedule'
@@ -89,7 +115,7 @@ jobs:
       - run: rustup toolchain install
       - uses: Swatinem/rust-cache@v2
       - run: cargo install --locked cargo-semver-checks@0.51.0
-      - run: cargo semver-checks --baseline-rev 34c287c --release-type minor
+      - run: cargo semver-checks --baseline-rev f300317 --release-type minor
 
   deny:
     if: github.event_name == 'schedule'

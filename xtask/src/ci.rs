@@ -12,12 +12,13 @@ use xtask::{cargo_for_example, program};
 const HELP: &str = "\
 Run what CI runs: all tests, and `tidy --lints`, which includes formatting and clippy.
 
-Usage: cargo xtask ci [--long]
+Usage: cargo xtask ci [--long [--strict]]
 
   --long   Also run all of `tidy`, compare behaviour with Apache ZooKeeper, check
            that the simulator finds a sample of deliberate bugs, run the scenarios
            with the shipped mechanisms, run twenty seeds on real servers, and a
-           hundred on the example store.";
+           hundred on the example store.
+  --strict Fail if Apache ZooKeeper cannot be installed, instead of skipping it.";
 
 const LONG_COMMANDS: [&[&str]; 4] = [
     &["simulate", "shipped"],
@@ -28,20 +29,25 @@ const LONG_COMMANDS: [&[&str]; 4] = [
 
 /// Runs all checks, also after a failure.
 pub(crate) fn run(args: Parser) -> Result<ExitCode> {
-    let mut is_long = false;
+    let (mut is_long, mut is_strict) = (false, false);
     let should_run = read_options(args, HELP, |name, _| {
         is_long |= name == "long";
-        Ok(name == "long")
+        is_strict |= name == "strict";
+        Ok(matches!(name, "long" | "strict"))
     })?;
     if !should_run {
         return Ok(ExitCode::SUCCESS);
     }
+    anyhow::ensure!(is_long || !is_strict, "--strict needs --long");
     platform::require_unix("`ci`", platform::PORTABLE_TESTS)?;
     let mut failed = Vec::new();
     for subcommand in LONG_COMMANDS.iter().filter(|_| is_long) {
         let command = format!("cargo xtask {}", subcommand.join(" "));
         println!("ci: {command}");
-        let args: Vec<OsString> = subcommand.iter().map(Into::into).collect();
+        let mut args: Vec<OsString> = subcommand.iter().map(Into::into).collect();
+        if is_strict && subcommand[0] == "interop" {
+            args.push("--strict".into());
+        }
         let code = if subcommand[0] == "simulate" {
             simulate::run(&args[1..])?
         } else {

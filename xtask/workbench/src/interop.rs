@@ -38,6 +38,9 @@ pub(crate) struct Options {
     /// is killed, paused or partitioned.
     #[arg(long, value_name = "A..B", value_parser = crate::real::range)]
     migration_faults: Option<Range<u64>>,
+    /// Fail a suite that cannot be installed or runs nothing, instead of skipping it.
+    #[arg(long)]
+    strict: bool,
     /// Print the results as one line of JSON at the end.
     #[arg(long)]
     json: bool,
@@ -188,6 +191,9 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
             let start = Instant::now();
             if let Err(error) = suite.run(options, &mut report) {
                 report.failed(&format!("{suite}: {error:#}"));
+            }
+            if options.strict {
+                report.require_complete();
             }
             report.took = start.elapsed();
             println!("{}", report.summary());

@@ -65,6 +65,9 @@ pub(crate) struct Options {
     /// Try only twenty mutants that are detected quickly, and those that a scenario detects.
     #[arg(long)]
     quick: bool,
+    /// Try only the Kth of N equal shares of the mutants, counted from 1.
+    #[arg(long, value_name = "K/N", value_parser = parse_share)]
+    share: Option<(usize, usize)>,
     /// Continue after the first seed that detects a mutant, and count the seeds and rules.
     #[arg(long)]
     count: bool,
@@ -77,6 +80,13 @@ pub(crate) struct Options {
     /// Print one JSON object per mutant instead of text.
     #[arg(long)]
     json: bool,
+}
+
+fn parse_share(text: &str) -> Result<(usize, usize)> {
+    let (share, shares) = text.split_once('/').context("write it as in 3/10")?;
+    let (share, shares) = (share.parse()?, shares.parse()?);
+    ensure!((1..=shares).contains(&share), "K must be from 1 to N");
+    Ok((share, shares))
 }
 
 /// The result for one mutant.
@@ -118,6 +128,10 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
         );
     }
     mutants.retain(|name, _| only.is_empty() || only.contains(name));
+    if let Some((share, shares)) = options.share {
+        mutants = (mutants.into_iter().skip(share - 1).step_by(shares)).collect();
+        ensure!(!mutants.is_empty(), "this share has no mutant");
+    }
     let simulator = if options.quick {
         xtask::build_simulator(xtask::Search::Short)?
     } else {

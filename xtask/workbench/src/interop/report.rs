@@ -14,6 +14,8 @@ pub(super) struct Report {
     /// Skipped tests, each with its reason.
     pub(super) skipped: Vec<String>,
     pub(super) took: Duration,
+    /// Whether something could not be installed or started. A test that skips itself does not count.
+    is_incomplete: bool,
     expected_failures: &'static [KnownFailure],
     /// Tests that fail intermittently because of their own race conditions.
     flaky_tests: &'static [KnownFailure],
@@ -29,6 +31,7 @@ impl Report {
             known: Vec::new(),
             skipped: Vec::new(),
             took: Duration::ZERO,
+            is_incomplete: false,
             expected_failures: &[],
             flaky_tests: &[],
             expected_ran: Vec::new(),
@@ -52,7 +55,7 @@ impl Report {
         match line.split_once(' ') {
             Some(("ok", test)) => self.ok(test.trim_start()),
             Some(("FAILED", test)) => self.failed(test.trim_start()),
-            Some(("skipped", test)) => self.skipped(test.trim_start()),
+            Some(("skipped", test)) => self.note_skip(test.trim_start()),
             _ => return false,
         }
         true
@@ -95,7 +98,20 @@ impl Report {
         installed.map_err(skip).ok()
     }
 
-    pub(super) fn skipped(&mut self, test: &str) {
+    /// Records that the suite, or a part of it, cannot run here.
+    pub(super) fn skipped(&mut self, part: &str) {
+        self.is_incomplete = true;
+        self.note_skip(part);
+    }
+
+    /// Fails the suite if it could not be installed, or ran nothing.
+    pub(super) fn require_complete(&mut self) {
+        if self.failed.is_empty() && (self.is_incomplete || self.passed == 0) {
+            self.note_failure(&format!("not all of it ran: {}", self.skipped.join("; ")));
+        }
+    }
+
+    fn note_skip(&mut self, test: &str) {
         self.mark_seen(test);
         println!("skipped {test}");
         self.skipped.push(test.to_owned());
@@ -174,6 +190,21 @@ mod tests {
     use super::*;
 
     const LIST: &[KnownFailure] = &[("a::test_x", "there is no x")];
+
+    #[test]
+    fn a_complete_suite_may_skip_some_tests_but_neither_all_nor_an_installation() {
+        for (passes, is_installed) in [(true, true), (false, true), (true, false)] {
+            let mut report = Report::new("suite");
+            report.record_line("skipped a: it needs Windows");
+            report.record_line(if passes { "ok b" } else { "skipped b" });
+            if !is_installed {
+                report.skipped("there is no Maven");
+            }
+            assert!(report.is_success());
+            report.require_complete();
+            assert_eq!(report.is_success(), passes && is_installed);
+        }
+    }
 
     #[test]
     fn a_race_may_be_lost_or_won() {
