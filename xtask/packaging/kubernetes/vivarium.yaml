@@ -2,7 +2,7 @@
 #
 # No image is published. Build one in the root of the repository, and load it into your cluster's nodes (`kind load
 # docker-image`, `minikube image load`), or push it to your registry and change `image` below:
-#   docker build -f xtask/packaging/container/Dockerfile -t localhost/vivarium:0.1.9 .
+#   docker build -f xtask/packaging/container/Dockerfile -t localhost/vivarium:0.1.10 .
 #   kubectl apply -f xtask/packaging/kubernetes/vivarium.yaml
 #
 # To scale, change `replicas` and ZOO_SERVERS, apply, and run `kubectl delete pods -l app=vivarium`. See docs/kubernetes.md.
@@ -75,7 +75,7 @@ spec:
                   matchLabels: { app: vivarium }
       containers:
         - name: vivarium
-          image: localhost/vivarium:0.1.9
+          image: localhost/vivarium:0.1.10
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
