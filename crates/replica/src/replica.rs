@@ -291,10 +291,9 @@ impl Replica {
     /// Whether the log waits for space in this directory while other members may have some. A
     /// standalone server keeps serving reads, and resumes writes when there is space again.
     fn must_stop_without_space(&self, full: Directory) -> bool {
-        let (has_peers, is_stuck) = (
-            self.members.voters().count() > 1,
-            self.state.waits_for(full),
-        );
+        let has_peers = self.members.voters().count() > 1;
+        zk_types::mutant!("full-disk-stops-a-sole-voter", has_peers = true);
+        let is_stuck = self.state.waits_for(full);
         zk_types::mutant!("full-disk-always-stops", is_stuck = true);
         zk_types::mutant!("full-disk-never-stops", is_stuck = false);
         has_peers && is_stuck

@@ -441,6 +441,7 @@ impl Store {
         }
         let done = self.committed.min(self.durable).min(self.delivered);
         let pinned = self.pin.map_or(done, |pin| pin.min(done));
+        mutant!("lagging-learner-loses-its-records", pinned = done);
         self.log.trim(pinned, self.window_bytes_max);
         let newest = self.snapshots.last();
         let newest = newest.map_or(0, |(id, _)| usize::try_from(id.bytes).unwrap_or(usize::MAX));

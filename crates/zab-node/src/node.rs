@@ -438,7 +438,7 @@ impl<M: StateMachine> Node<M> {
         self.store.on_free_space(free);
         // The log may be able to free space by itself.
         self.run_until_idle();
-        if self.zab.members().voters().count() > 1 && self.store.wal().waits_for(free.directory) {
+        if self.zab.members().voters().count() > 1 && self.store.waits_for(free.directory) {
             self.stop(Output::OutOfSpace);
         }
     }

@@ -36,7 +36,7 @@ use scrubbing::Scrubbing;
 use set_aside::SetAside;
 use snapshots::{BASE_TICKET, PROMISE_TICKET, SnapshotState};
 use wal::{
-    Disk, DiskTask, File, FreeSpace, Recovered, RecoveryError, Settled, TaskId,
+    Directory, Disk, DiskTask, File, FreeSpace, Recovered, RecoveryError, Settled, TaskId,
     Ticket as WalTicket, VectoredTask, Wal, WalConfig,
 };
 use zab_core::io::{Input as ZabInput, Output as ZabOutput};
@@ -478,6 +478,14 @@ impl Store {
         if !self.is_log_ahead() {
             self.wal.flush();
         }
+    }
+
+    /// Whether the log is blocked until this directory has space, also because it waits for a
+    /// snapshot that is.
+    pub fn waits_for(&self, directory: Directory) -> bool {
+        let is_paced = self.is_log_ahead() && self.wal.waits_for_flush();
+        zk_types::mutant!("paced-log-never-stops", is_paced = false);
+        self.wal.waits_for(directory) || is_paced && directory == Directory::Data
     }
 
     /// The next task for the disk.

@@ -176,6 +176,7 @@ impl Ensemble {
         &mut self,
         leader: usize,
         next: &Membership,
+        may_be_invalid: bool,
         env: &mut Environment,
     ) -> Result<(), Violation> {
         if self.hosts[leader].is_paused() {
@@ -190,8 +191,7 @@ impl Ensemble {
             return Ok(());
         };
         env.miss(&format!("the leader refused it: {code}"));
-        // A scenario may ask for any ports.
-        if code == ErrorCode::BadArguments {
+        if code == ErrorCode::BadArguments && may_be_invalid {
             return Ok(());
         }
         self.oracles

@@ -8,7 +8,7 @@ use crate::run;
 use crate::workload::client::ClientMode;
 use crate::world::World;
 use client_core::{ClientError, ClientRequest, Response};
-use sim_core::internal::{Micros, Volume};
+use sim_core::internal::{Micros, NetKnobs, Volume};
 use sim_oracles::violation::Violation;
 use sim_script::fault::FaultKind;
 use sim_script::fault::{Crash, CrashKind, Fault, MemberRole, Partition};
@@ -89,7 +89,10 @@ impl Stage {
         // chooses everything else.
         let drawn = Settings::draw(seed, Profile::Quiet);
         let mut settings = Settings {
-            net: drawn.net,
+            net: NetKnobs {
+                backs_off: false,
+                ..drawn.net
+            },
             disk: drawn.disk,
             drift_ppm: drawn.drift_ppm,
             batch_max: drawn.batch_max,

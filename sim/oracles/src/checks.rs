@@ -64,6 +64,8 @@ pub struct Oracles {
     /// diverged.
     expired_epochs: SortedSet<u32>,
     snapshots_taken: Vec<SnapshotsTaken>,
+    /// By server: a segment that was obsolete at its start, until it takes a snapshot.
+    leftover_segments: Vec<Option<wal::File>>,
     /// Whether each server has ever been short of space.
     was_out_of_space: Vec<bool>,
     /// The servers whose memory the data has ever outgrown.
@@ -109,6 +111,7 @@ impl Oracles {
             leases: Leases::default(),
             expired_epochs: SortedSet::new(),
             snapshots_taken: vec![SnapshotsTaken::default(); servers],
+            leftover_segments: vec![None; servers],
             was_out_of_space: vec![false; servers],
             outgrown: 0,
             leader_steps: vec![None; servers],
@@ -255,6 +258,7 @@ impl Oracles {
         };
         self.durability
             .check_recovery(server, host.disk(), &observed.zab, findings)?;
+        self.leftover_segments[server] = self.obsolete_segment(server, host).map(|(file, _)| file);
         self.import_old_history();
         // All servers may stop between a commit and applying it. A recovery is then the first.
         let (known, committed) = (self.ledger.last(), Zxid(self.durability.last_committed()));

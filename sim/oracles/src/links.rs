@@ -21,6 +21,7 @@ use self::flow_control::Dials;
 use self::link::{ClosedBy, Link};
 use self::processes::Processes;
 use self::timeouts::Stall;
+use crate::ledger::Ledger;
 use crate::observation::{Limits, Notice, PeerLink};
 use crate::quorum_model::{QuorumModel, Servers, bit, index_of};
 use crate::rule::Rule;
@@ -355,6 +356,7 @@ impl Links {
         &mut self,
         zab: &Summary,
         quorums: &QuorumModel,
+        ledger: &Ledger,
     ) -> Result<(), Violation> {
         self.find_witnesses(quorums);
         for link in self.links.iter_mut().filter(|link| link.is_learner) {
@@ -374,7 +376,7 @@ impl Links {
             self.check_timeouts(zab, quorums)?;
             self.check_counted(zab, quorums)?;
             self.check_progress(zab, quorums)?;
-            self.check_stability(zab, quorums)?;
+            self.check_stability(zab, quorums, ledger)?;
         }
         self.last = zab.last.0;
         (self.committed, self.standing) = (zab.committed.0, Some(zab.standing));

@@ -52,10 +52,7 @@ impl Causes {
             ErrorCode::BadVersion => (self.is_stale, "it named the current version"),
             ErrorCode::ReconfigInProgress => (self.is_changing, "no other change was pending"),
             ErrorCode::NewConfigNoQuorum => (self.lacks_quorum, "a quorum of its voters was ready"),
-            ErrorCode::SessionExpired
-            | ErrorCode::SessionMoved
-            | ErrorCode::ThrottledOp
-            | ErrorCode::NotReadOnly => {
+            ErrorCode::SessionExpired | ErrorCode::SessionMoved | ErrorCode::NotReadOnly => {
                 Rule::ValidReconfig.excused("because the request failed before it was validated");
                 return Ok(());
             }
@@ -118,11 +115,14 @@ impl ReconfigOracle {
         RequestId(index): RequestId,
         code: ErrorCode,
         expected: Option<ErrorCode>,
+        settings: &Settings,
     ) -> Result<(), Violation> {
         let request = &mut self.requests[index];
         request.is_open = false;
         let causes = request.causes.take().expect("a request is answered once");
-        if expected == Some(code) {
+        if expected == Some(code)
+            || code == ErrorCode::ThrottledOp && settings.throttles.wait_max > 0
+        {
             return Ok(());
         }
         causes.check(code, &request.next)

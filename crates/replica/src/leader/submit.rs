@@ -281,6 +281,13 @@ impl Leader {
             | Op::Keeper(_)
             | Op::CloseSession => self.check_session(from, request, context),
         };
+        zk_types::mutant!(
+            "busy-leader-forgets-a-session",
+            session_check = match (&op, self.term().proposed.len()) {
+                (Op::SetData { .. }, 3..) => Err(ErrorCode::UnknownSession),
+                _ => session_check,
+            }
+        );
         if session_check == Err(ErrorCode::SessionMoved) {
             return self.refuse(origin, context, &Refusal::Error(ErrorCode::SessionMoved));
         }

@@ -184,7 +184,7 @@ impl State {
 
     /// Whether the log waits for space in a directory.
     pub(crate) fn waits_for(&self, directory: Directory) -> bool {
-        self.store.wal().waits_for(directory)
+        self.store.waits_for(directory)
     }
 
     /// See [`wal::Wal::is_log_space_short`].

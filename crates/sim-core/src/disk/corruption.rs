@@ -66,9 +66,13 @@ impl SimDisk {
     pub fn overlooks_loss_of(&self, name: &str) -> bool {
         let (mut copy, file) = (self.clone(), metadata_file(name));
         copy.power_lost(&[], Survival::Lost, &mut Rng::new(0, 0, 0));
-        let has_file = copy.durable.contains_key(&file);
         copy.lose(&file);
-        has_file && copy.recovered().is_some_and(|(_, is_whole)| is_whole)
+        copy.recovered().is_some_and(|(_, is_whole)| is_whole)
+    }
+
+    /// Whether the disk has a durable `history` file.
+    pub fn has_history(&self) -> bool {
+        self.durable.contains_key(&metadata_file("history"))
     }
 
     /// Whether a server with peers would start from this disk, and not be whole.

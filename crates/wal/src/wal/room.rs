@@ -267,9 +267,7 @@ impl Wal {
 
     /// Whether queued requests are blocked until this directory has space.
     pub fn waits_for(&self, directory: Directory) -> bool {
-        // The manifest that drops snapshots may itself wait for space, or behind a write that does.
-        let is_freeing_space = self.drops_snapshots() && !self.room.log_waits;
-        if self.room.removals > 0 || is_freeing_space {
+        if self.is_freeing_space() {
             return false;
         }
         if self.in_flight.is_some() {
@@ -283,6 +281,16 @@ impl Wal {
             (Some(_), _) => Directory::Log,
         };
         self.flush == Flush::Wanted && waits == directory
+    }
+
+    /// Whether queued requests wait for [`Wal::flush`], and no space is being freed.
+    pub fn waits_for_flush(&self) -> bool {
+        self.flush == Flush::Batching && !self.queue.is_empty() && !self.is_freeing_space()
+    }
+
+    fn is_freeing_space(&self) -> bool {
+        // The manifest that drops snapshots may itself wait for space, or behind a write that does.
+        self.room.removals > 0 || self.drops_snapshots() && !self.room.log_waits
     }
 
     /// Notes the free space in a disk's answer.

@@ -43,6 +43,10 @@ impl Host {
             return Ok(());
         }
         for name in ["history", "manifest", "promise"] {
+            if name == "history" && cx.settings.migration.is_some() && !self.disk.has_history() {
+                Rule::LossDetected.excused("because a migration begins without a history ID");
+                continue;
+            }
             Rule::LossDetected.checked();
             if self.disk.overlooks_loss_of(name) {
                 let what =

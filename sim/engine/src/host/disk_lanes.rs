@@ -23,8 +23,8 @@ const SPACE_RETRY: Micros = 250_000;
 /// After this many retries, an idle server must have deleted its obsolete files.
 const IDLE_TRIES_MAX: u32 = 8;
 
-/// After this many, it must have decided whether to stop.
-const STOP_TRIES_MAX: u32 = 3;
+/// After this many retries that hold up its log, it must have decided whether to stop.
+const STOP_TRIES_MAX: u32 = 2;
 
 /// A special file prefix for planned crashes. It matches the log segments that a truncation
 /// removes.
@@ -63,6 +63,8 @@ pub(super) struct Running {
     is_reported: bool,
     /// Consecutive retries during which the server was idle, and removed no file.
     idle_tries: u32,
+    /// How many of those have held up the log.
+    blocking_tries: u32,
 }
 
 impl Running {
@@ -173,6 +175,10 @@ impl Host {
         {
             cx.oracles.check_removal(self.index, &self.disk, file)?;
         }
+        // This may be the server's way to free space.
+        for blocked in self.lanes.iter_mut().filter_map(|it| it.running.as_mut()) {
+            blocked.blocking_tries = 0;
+        }
         let failure = self.disk.begin_task(&task).err();
         self.check_copies(&task.op)?;
         let settings = &cx.settings.disk;
@@ -195,6 +201,7 @@ impl Host {
             failure,
             is_reported: false,
             idle_tries: 0,
+            blocking_tries: 0,
         });
         let event = Event::Host(self.index, self.process, HostEvent::Disk(lane));
         cx.queue.at(done, event);
@@ -221,6 +228,9 @@ impl Host {
         } else {
             0
         };
+        // While the other lanes are idle, pending records can only wait for this operation, such as
+        // the allocation of their segment.
+        let blocks_log = running.idle_tries > 0 && (lane == LOG_LANE || self.has_log_work());
         let directory = running.task.op.directory();
         let free = self.disk.free_space_while_full(directory);
         let free = if lane == LOG_LANE {
@@ -240,8 +250,12 @@ impl Host {
         if is_stuck && has_limit && lane != LOG_LANE {
             cx.oracles.check_full_disk(self.index, &self.disk)?;
         }
-        if running.failure.is_some() && running.idle_tries >= STOP_TRIES_MAX && lane == LOG_LANE {
-            self.check_wait_for_space()?;
+        if running.failure.is_none() || !blocks_log {
+            running.blocking_tries = 0;
+        } else if running.blocking_tries < STOP_TRIES_MAX {
+            running.blocking_tries += 1;
+        } else {
+            self.check_wait_for_space(&running.task.op)?;
         }
         self.lanes[lane].running = Some(running);
         let event = Event::Host(self.index, self.process, HostEvent::Disk(lane));
@@ -261,7 +275,7 @@ impl Host {
         {
             if let DiskOp::Rename { from: file, .. } | DiskOp::Remove { file } = &task.op {
                 cx.oracles.check_removal(self.index, &self.disk, file)?;
-                blocked.idle_tries = 0;
+                (blocked.idle_tries, blocked.blocking_tries) = (0, 0);
             }
             if self.disk.begin(&task.op).is_err() {
                 self.lanes[lane].waiting.push_front(task);

@@ -2,8 +2,11 @@
 //! can go on without it.
 
 use super::Host;
+use super::disk_lanes::LOG_LANE;
+use super::text::op_text;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
+use wal::DiskOp;
 
 impl Host {
     /// The server asks to be stopped.
@@ -22,14 +25,17 @@ impl Host {
         Err(Rule::FullDiskStop.violated_by(self.index, what))
     }
 
-    /// A write of the log has failed again, and the server does nothing to free space.
-    pub(super) fn check_wait_for_space(&self) -> Result<(), Violation> {
+    /// The log still waits for space, and the server does nothing to free any.
+    pub(super) fn check_wait_for_space(&self, blocked: &DiskOp) -> Result<(), Violation> {
         Rule::FullDiskStop.checked();
         if !self.has_peer_voters() {
             return Ok(());
         }
-        let what = "keeps running, although its log is stuck on a full disk";
-        Err(Rule::FullDiskStop.violated_by(self.index, what))
+        let what = format!(
+            "keeps running, although its log is stuck: there is no space to {}",
+            op_text(blocked)
+        );
+        Err(Rule::FullDiskStop.violated_by(self.index, &what))
     }
 
     fn has_peer_voters(&self) -> bool {
@@ -37,10 +43,10 @@ impl Host {
             .is_some_and(|it| it.members().voters().count() > 1)
     }
 
-    fn has_log_work(&self) -> bool {
+    pub(super) fn has_log_work(&self) -> bool {
         let is_completion = |it| matches!(it, &super::Waiting::Disk { .. });
         self.replica().is_some_and(|it| !it.summary().settled)
-            || self.lanes[super::disk_lanes::LOG_LANE].running.is_some()
+            || self.lanes[LOG_LANE].running.is_some()
             || self.inbox.iter().any(is_completion)
     }
 }

@@ -157,6 +157,7 @@ pub(super) fn check(fault: &Fault, cx: &mut Handle<'_>) -> Result<Possible, Viol
             cx.env.settings.reconfigures,
             "it needs `knob reconfigures = true`"
         );
+        require!(ensemble.hosts.len() > 1, "the server is standalone");
         require!(ensemble.leader().is_some(), "no server was leading");
     }
     let is_move_pending = ensemble.deployment.moved.is_some();
@@ -216,10 +217,14 @@ pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Vio
                 .step(server, cx.env, |host, cx| host.suggest(leader, cx))?;
         }
         Fault::Reconfig { ref roles } => {
-            reconfigure(cx, |leader, _| leader.with_known_hosts(&members_of(roles)))?;
+            reconfigure(fault, cx, |leader, _| {
+                leader.with_known_hosts(&members_of(roles))
+            })?;
         }
-        Fault::RestateMembers => reconfigure(cx, |_, members| members)?,
-        Fault::ChangePorts { quorum } => reconfigure(cx, |_, members| with_ports(members, quorum))?,
+        Fault::RestateMembers => reconfigure(fault, cx, |_, members| members)?,
+        Fault::ChangePorts { quorum } => {
+            reconfigure(fault, cx, |_, members| with_ports(members, quorum))?
+        }
         Fault::MoveAll => cx.ensemble.move_all(cx.env),
         Fault::Move { server } => cx.ensemble.move_server(server, cx.env),
         Fault::CorrectAddresses => cx.ensemble.correct_addresses(cx.env),
@@ -231,6 +236,7 @@ pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Vio
 
 /// Asks the leader for the member list that `change` makes from its current one.
 fn reconfigure(
+    fault: &Fault,
     cx: &mut Handle<'_>,
     change: impl FnOnce(&Host, Membership) -> Membership,
 ) -> Result<(), Violation> {
@@ -238,7 +244,10 @@ fn reconfigure(
     let replica = cx.ensemble.hosts[leader].replica().expect("a leader runs");
     let members = replica.known_members().0.clone();
     let next = change(&cx.ensemble.hosts[leader], members);
-    cx.ensemble.reconfigure(leader, &next, cx.env)
+    // A scenario may ask for any ports.
+    let may_be_invalid = matches!(fault, Fault::ChangePorts { .. });
+    cx.ensemble
+        .reconfigure(leader, &next, may_be_invalid, cx.env)
 }
 
 fn with_ports(members: Membership, quorum: u16) -> Membership {

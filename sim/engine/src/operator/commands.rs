@@ -211,7 +211,9 @@ impl Operator {
             let has_groups = run.seen.as_ref().is_some_and(|(_, last)| last.has_groups());
             let expected = standing_refusal(&cx.env.settings)
                 .or(has_groups.then_some(ErrorCode::BadArguments));
-            cx.ensemble.reconfigs.rejected(id, *code, expected)?;
+            cx.ensemble
+                .reconfigs
+                .rejected(id, *code, expected, &cx.env.settings)?;
         }
         let Input::Answered(text) = answer else {
             return Ok(());

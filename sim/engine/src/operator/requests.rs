@@ -217,7 +217,9 @@ impl Operator {
                 cx.ensemble.reconfigs.accepted(*id, reply)?;
             }
             (Expectation::Sent(id), Answer::Rejected(code)) => {
-                cx.ensemble.reconfigs.rejected(*id, *code, standing)?;
+                cx.ensemble
+                    .reconfigs
+                    .rejected(*id, *code, standing, &cx.env.settings)?;
             }
             (Expectation::Rejection(fault, _), Answer::Answered(_)) => {
                 let seen = format!("a request with {fault} has succeeded");

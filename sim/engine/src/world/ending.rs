@@ -7,6 +7,7 @@ use crate::workload::client::ClientMode;
 use replica::Replica;
 use sim_core::internal::{Micros, SECOND};
 use sim_oracles::liveness::{Activity, Reached};
+use sim_oracles::reconfig::standing_refusal;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::names::{client_name, server_name};
@@ -105,7 +106,9 @@ impl World {
         }
         let mut health = self.check_health();
         self.record_stages(elapsed, health.is_ok());
-        if health.is_ok() && self.env.settings.ends_with_reconfig && !self.reconfigure_at_last()? {
+        let settings = &self.env.settings;
+        let reconfigures = settings.ends_with_reconfig && standing_refusal(settings).is_none();
+        if health.is_ok() && reconfigures && !self.reconfigure_at_last()? {
             health =
                 Err(Rule::ValidReconfig.violated("a healthy ensemble commits no reconfiguration"));
         }

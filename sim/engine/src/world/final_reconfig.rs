@@ -24,7 +24,8 @@ impl World {
             let next = host.with_known_hosts(&members_of(&vec![MemberRole::Voter(1); servers]));
             let base = members.version().max(FIRST_VERSION);
             self.ensemble.reconfigs.sent(base, next.clone());
-            self.ensemble.reconfigure(leader, &next, &mut self.env)?;
+            self.ensemble
+                .reconfigure(leader, &next, false, &mut self.env)?;
             self.flush()?;
         }
         Ok(false)

@@ -185,7 +185,7 @@ impl Oracles {
         }
         self.votes
             .check_step(was, zab, links, &self.durability.quorums)?;
-        links.check_step(zab, &self.durability.quorums)
+        links.check_step(zab, &self.durability.quorums, &self.ledger)
     }
 
     pub(super) fn end_link_step(&mut self, server: usize, order: u64) {

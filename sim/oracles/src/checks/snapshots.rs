@@ -92,6 +92,7 @@ impl Oracles {
         if !matches!(notice, Notice::SnapshotTaken) {
             return Ok(());
         }
+        self.leftover_segments[server] = None;
         let limits = self.links(server).limits;
         let taken = &mut self.snapshots_taken[server].list;
         let is_new = |zxid: &Zxid| taken.last().is_none_or(|(_, last)| last != zxid);
@@ -128,14 +129,25 @@ impl Oracles {
         Err(Rule::SnapshotRetention.violated_by(server, &what))
     }
 
+    pub(super) fn obsolete_segment(
+        &self,
+        server: usize,
+        host: &impl Server,
+    ) -> Option<(wal::File, u64)> {
+        let image = self.durability.disk(server).image;
+        image.obsolete_segment(&host.disk().as_cached())
+    }
+
     fn check_idle_segments(&self, server: usize, host: &impl Server) -> Result<(), Violation> {
         let limits = self.links(server).limits;
         let undoes = idle_snapshots_max(&limits) > limits.snapshots_kept;
-        let image = self.durability.disk(server).image;
-        match image.obsolete_segment(&host.disk().as_cached()) {
+        match self.obsolete_segment(server, host) {
             None => Rule::SegmentsRemoved.checked(),
             Some((_, 0)) if undoes => Rule::SegmentsRemoved
                 .excused("because the undo window reaches back to the first record"),
+            Some((file, _)) if self.leftover_segments[server].as_ref() == Some(&file) => {
+                Rule::SegmentsRemoved.excused("because a start leaves it to the next snapshot");
+            }
             Some((file, _)) => {
                 let what = format!(
                     "keeps `{}`, which ends before its oldest snapshot",

@@ -1,7 +1,8 @@
-//! Checks that a learner gets a snapshot only if it needs one. The *window* is the recent log that
+//! Checks that a learner gets a snapshot, or is dropped for lagging, only if it must. The *window* is the recent log that
 //! a server keeps in memory for its learners.
 
-use super::Links;
+use super::link::Stage;
+use super::{Link, Links};
 use crate::ledger::Ledger;
 use crate::quorum_model::{Servers, bit};
 use crate::rule::Rule;
@@ -14,7 +15,24 @@ use zk_types::Zxid;
 /// A full window is trimmed by this part of its limit.
 const TRIM_DIVISOR: usize = 64;
 
+/// Whatever its memory limit, a server keeps this many windows for a learner that lags.
+const PINNED_WINDOWS_MIN: usize = 4;
+
 impl Links {
+    /// Whether the learner needs records that are no longer in memory, and too many to keep for it.
+    pub(super) fn has_left_window(&self, link: &Link, zab: &Summary, ledger: &Ledger) -> bool {
+        if link.stage < Stage::CatchingUp || link.sent >= zab.window_start.0 {
+            return false;
+        }
+        let records = ledger.entries().iter().map(|it| &it.record);
+        let gone = records.filter(|it| link.sent < it.zxid.0 && it.zxid <= zab.window_start);
+        let gone_bytes: usize = gone
+            .map(|it| it.body_length() + RECORD_OVERHEAD_BYTES)
+            .sum();
+        let limit = PINNED_WINDOWS_MIN * self.limits.window_bytes_min;
+        gone_bytes + zab.window_bytes >= limit - limit / TRIM_DIVISOR
+    }
+
     /// `outgrown` are the servers whose memory the data has ever outgrown.
     pub(crate) fn check_offers(
         &self,

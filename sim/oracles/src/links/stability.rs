@@ -3,6 +3,7 @@
 
 use super::link::{ClosedBy, Stage};
 use super::{Link, Links};
+use crate::ledger::Ledger;
 use crate::quorum_model::{QuorumModel, names};
 use crate::rule::Rule;
 use crate::violation::Violation;
@@ -14,12 +15,13 @@ impl Links {
         &self,
         zab: &Summary,
         quorums: &QuorumModel,
+        ledger: &Ledger,
     ) -> Result<(), Violation> {
         if self.step.has_reported_cause {
             return Ok(());
         }
         if let Some(since) = self.step.ended_term {
-            return self.check_step_down(since, zab, quorums);
+            return self.check_step_down(since, zab, quorums, ledger);
         }
         let still_serves = zab.phase == Phase::Broadcast && self.role_since < self.now;
         let is_dropped = |link: &&Link| {
@@ -27,7 +29,7 @@ impl Links {
         };
         for link in self.links.iter().filter(is_dropped) {
             let has_cause = if link.is_learner {
-                !still_serves || self.may_drop_learner(link, zab)
+                !still_serves || self.may_drop_learner(link, zab, ledger)
             } else {
                 self.may_leave_leader(link, zab)
             };
@@ -51,9 +53,10 @@ impl Links {
         term_since: Micros,
         zab: &Summary,
         quorums: &QuorumModel,
+        ledger: &Ledger,
     ) -> Result<(), Violation> {
         let is_linked = |link: &Link| {
-            link.closed_by != Some(ClosedBy::Peer) && !self.may_drop_learner(link, zab)
+            link.closed_by != Some(ClosedBy::Peer) && !self.may_drop_learner(link, zab, ledger)
         };
         let following = self.with_learners(|link| link.counts() && is_linked(link));
         let lacks_quorum = quorums
@@ -102,7 +105,7 @@ impl Links {
         })
     }
 
-    fn may_drop_learner(&self, link: &Link, zab: &Summary) -> bool {
+    fn may_drop_learner(&self, link: &Link, zab: &Summary, ledger: &Ledger) -> bool {
         let (init, sync) = (self.limits.init_timeout, self.limits.sync_timeout);
         let is_slow = if link.is_synchronised() {
             // It has not acknowledged a record, or its link has had no room for a committed one.
@@ -116,11 +119,9 @@ impl Links {
         let is_replaced = self
             .learners()
             .any(|other| other.peer == link.peer && other.conn != link.conn);
-        // The learner needs records that the leader no longer has in memory.
-        let left_window = link.stage != Stage::Transfer && link.sent < zab.window_start.0;
         is_slow
             || is_replaced
-            || left_window
+            || self.has_left_window(link, zab, ledger)
             || self.now - link.message_at > self.silence_limit(link)
     }
 
@@ -131,9 +132,7 @@ impl Links {
         } else {
             self.silence_limit(link)
         };
-        self.now - link.message_at >= limit
-            || self.has_slow_disk()
-            || self.standing != Some(zab.standing)
+        self.now - link.message_at >= limit || self.standing != Some(zab.standing)
     }
 
     fn has_slow_disk(&self) -> bool {

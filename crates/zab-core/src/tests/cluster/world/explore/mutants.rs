@@ -119,6 +119,7 @@ const NOT_ABOUT_SAFETY: &[&str] = &[
     "election-forced-by-one-follower",
     "empty-servers-never-start-over",
     "former-voters-elect-a-stale-server",
+    "lagging-learner-loses-its-records",
     "leader-waits-to-be-asked",
     "learner-dropped-early",
     "links-not-paced",
