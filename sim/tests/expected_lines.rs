@@ -100,3 +100,25 @@ fn a_power_loss_does_not_claim_that_a_running_sync_was_lost() {
     );
     assert_eq!(outcome.surprise, None);
 }
+
+#[test]
+fn the_simulators_own_znodes_and_failed_dials_satisfy_no_expected_line() {
+    for (setup, cause, expected) in [
+        (
+            "at 1s: c2 ls / watching",
+            "at 1500ms: c1 create /a null",
+            "c2 sees NodeChildrenChanged /",
+        ),
+        (
+            "at 0s: point c1 at s3",
+            "at 1s: crash s3 process back 1s",
+            "c1 lost",
+        ),
+    ] {
+        let is_missing = |cause| {
+            let outcome = play(&format!("{setup}\n{cause}\nexpect {expected}"));
+            outcome.missing.is_some()
+        };
+        assert!(is_missing("") && !is_missing(cause), "{expected}");
+    }
+}

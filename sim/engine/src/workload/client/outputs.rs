@@ -6,9 +6,11 @@ use super::crowd::LOCK_PREFIX;
 use super::health_check::HEALTH_CHECK_PREFIX;
 use super::{ClientMode, SimClient};
 use crate::host::Context;
-use client_core::{ClientError, ConnectionState, End, Loss, Output, Response, Ticket};
+use client_core::{
+    ClientError, ConnectionState, End, Loss, Output, Response, Ticket, WatchedEvent,
+};
 use sim_core::internal::{Domain, Micros, Port, Side};
-use sim_model::txn::{self, Change};
+use sim_model::txn::{self, Change, Created};
 use sim_model::wire::{FrameKind, Tap};
 use sim_oracles::availability::Incident;
 use sim_oracles::clients::{Record, Watched};
@@ -151,8 +153,7 @@ impl SimClient {
                         let path = is_node_event.then(|| event.path.clone());
                         recorder.fired(self.node, path, event.zxid.map(|zxid| zxid.0), words);
                     });
-                    if is_node_event && cx.playback.is_some() && !self.is_internal(&event.path, cx)
-                    {
+                    if is_node_event && cx.playback.is_some() && !self.is_internal(&event, cx) {
                         let text = format!("sees {:?} {}", event.kind, event.path);
                         cx.notes.transcript.add(now, &self.name(), text);
                     }
@@ -192,8 +193,12 @@ impl SimClient {
                         .find_map(|it| it.conn.filter(|_| it.client == self.index));
                     let closed = conn.and_then(|conn| cx.oracles.service.closed_at(conn));
                     let lost_at = closed.filter(|_| loss == Loss::Closed).unwrap_or(now);
+                    let what = match self.is_established {
+                        true => "lost",
+                        false => "cannot connect to",
+                    };
+                    let text = format!("{what} s{}: {}", server + 1, describe_loss(loss));
                     self.record_loss(lost_at, server, loss, has_pinged);
-                    let text = format!("lost s{}: {}", server + 1, describe_loss(loss));
                     cx.notes.add_as(Kind::Session, now, self.name(), text);
                     if self.is_bystander(cx.settings) {
                         cx.oracles.load.check_bystander(Some(describe_loss(loss)))?;
@@ -206,10 +211,23 @@ impl SimClient {
             .map_or(Ok(()), |tap| self.check_next_ping(&taps[tap]))
     }
 
-    /// Whether the znode is one of the simulator's own, whose requests no transcript shows either.
-    fn is_internal(&self, path: &str, cx: &Context<'_>) -> bool {
-        self.mode != ClientMode::Work && path.starts_with(HEALTH_CHECK_PREFIX)
-            || cx.settings.crowd.is_some() && path.starts_with(LOCK_PREFIX)
+    /// Whether one of the simulator's own znodes has caused the event. No transcript shows their
+    /// requests either.
+    fn is_internal(&self, event: &WatchedEvent, cx: &Context<'_>) -> bool {
+        let is_own = |path: &str| {
+            self.mode != ClientMode::Work && path.starts_with(HEALTH_CHECK_PREFIX)
+                || cx.settings.crowd.is_some() && path.starts_with(LOCK_PREFIX)
+        };
+        let ledger = &cx.oracles.ledger;
+        let cause = event.zxid.and_then(|zxid| ledger.find(zxid));
+        if let Some(RecordBody::Txn(payload)) = cause.map(|at| &ledger.entries()[at].record.body)
+            && let Change::Create(Created { path, .. })
+            | Change::Delete { path }
+            | Change::Reap { path } = txn::read(payload).expect("it is committed").change
+        {
+            return is_own(&path);
+        }
+        is_own(&event.path)
     }
 
     /// Servers rely on three pings per timeout when they decide how long to hold a connection.
