@@ -25,6 +25,7 @@ pub mod notices;
 pub mod outcome;
 pub mod refound;
 mod response;
+mod rewrites;
 pub mod running;
 pub mod serve;
 pub mod testbed;

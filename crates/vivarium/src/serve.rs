@@ -4,12 +4,11 @@ use crate::cleanup;
 use crate::cli::ServeArguments;
 use crate::import::check_start;
 use crate::outcome::ServeError;
+use crate::rewrites::Rewrites;
 use crate::running::{self, StopSignals};
-use replica::FileUpdate;
-use shell_std::{FileWriter, RecordTo, Server};
+use shell_std::{RecordTo, Server};
 use std::io::{self, Write};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, mpsc};
+use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -62,12 +61,12 @@ pub fn serve(arguments: &ServeArguments, log: Log) -> Result<(), ServeError> {
         bytes_max: arguments.record_mib_max << 20,
     });
     let (config, path) = (configured.server.clone(), configured.path.clone());
-    let is_rewriting = Arc::new(AtomicBool::new(false));
-    let flag = Arc::clone(&is_rewriting);
+    let rewrites = Rewrites::new(&configured.members);
+    let observer = rewrites.clone();
     let spawn = move |handle: ServerHandle| {
         let mut settings = running::server_settings(configured, log)?;
         settings.record = record;
-        settings.file_writer = (settings.file_writer).map(|write| flag_rewrites(write, flag));
+        observer.attach(&mut settings);
         let mut next_sink = settings.events;
         settings.events = Box::new(move |event| {
             handle.count(event);
@@ -116,30 +115,13 @@ pub fn serve(arguments: &ServeArguments, log: Log) -> Result<(), ServeError> {
             () = signals.asked() => {
                 log.info("stopping");
                 stop();
-                time::timeout(STOP_TIMEOUT, stopped).await.unwrap_or(Ok(Ok(())))
+                time::timeout(STOP_TIMEOUT, stopped).await.unwrap_or_else(|_| {
+                    rewrites.warn_if_unfinished(log);
+                    Ok(Ok(()))
+                })
             }
         };
-        if is_rewriting.load(Ordering::Relaxed) {
-            log.warn(
-                "stopped before the disk had finished rewriting the config file, which may list \
-                 older members; the log has the change, but check the file before you start this \
-                 server with an empty disk",
-            );
-        }
         Ok(outcome.expect("waiting does not panic")?)
-    })
-}
-
-/// Sets `flag` while `write` rewrites the config file.
-fn flag_rewrites(write: FileWriter, flag: Arc<AtomicBool>) -> FileWriter {
-    Arc::new(move |update| {
-        if !matches!(update, FileUpdate::Members { .. }) {
-            return write(update);
-        }
-        flag.store(true, Ordering::Relaxed);
-        let result = write(update);
-        flag.store(false, Ordering::Relaxed);
-        result
     })
 }
 

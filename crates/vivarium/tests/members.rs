@@ -105,25 +105,34 @@ fn a_server_without_myid_starts_again_after_its_ensemble_has_grown() {
 }
 
 #[test]
-fn a_rewrite_that_a_stop_abandons_is_logged() {
-    let home = TestDir::new();
-    let (mut server, config, observer) = sole_voter(&home);
-    // Reading a pipe hangs as a bad disk does. Opening it waits for the server to begin.
-    std::fs::remove_file(&config).unwrap();
-    assert!(
-        std::process::Command::new("mkfifo")
-            .arg(&config)
-            .status()
-            .unwrap()
-            .success()
-    );
-    shell_ok(
-        &server.address(),
-        &["--wait", "reconfig", "-add", &observer],
-    );
-    let _pipe = std::fs::File::create(&config).unwrap();
-    server.stop();
-    server.wait_for_log("stopped before the disk had finished rewriting");
+fn a_rewrite_that_a_stop_abandons_is_logged_unless_the_file_has_its_lines() {
+    for is_change in [true, false] {
+        let home = TestDir::new();
+        let (mut server, config, observer) = sole_voter(&home);
+        if !is_change {
+            server.stop();
+            let lines = std::fs::read_to_string(&config).unwrap();
+            std::fs::write(
+                &config,
+                format!("{lines}\ninitLimit=10\nsyncLimit=5\n{observer}"),
+            )
+            .unwrap();
+            std::fs::write(home.data().join("myid"), "1").unwrap();
+            server = Process::serve(&config);
+        }
+        // Reading a pipe hangs as a bad disk does. Opening it waits for the server to begin.
+        std::fs::remove_file(&config).unwrap();
+        let made = std::process::Command::new("mkfifo").arg(&config).status();
+        assert!(made.unwrap().success());
+        shell_ok(
+            &server.address(),
+            &["--wait", "reconfig", "-add", &observer],
+        );
+        let _pipe = std::fs::File::create(&config).unwrap();
+        server.stop();
+        let log = server.standard_error();
+        assert_eq!(log.contains("stopped before the disk"), is_change, "{log}");
+    }
 }
 
 #[test]

@@ -64,7 +64,8 @@ pub fn write_members(
         }
     } else if let Some(address) = former.and_then(|former| former.client)
         && own.is_some_and(|own| own.client.is_none() && own.secure_client.is_none())
-        && !has("secureClientPort")
+        && !(properties.iter())
+            .any(|it| it.key == "secureClientPort" && !["", "0"].contains(&&*it.value))
     {
         // The new line has dropped the server's only client port, without which it cannot start.
         added.push(format!("clientPort={}", address.port));

@@ -1,4 +1,4 @@
-//! Tells when a rewritten config file opens a port to more machines.
+//! Tells when a rewritten config file opens a port to more machines, or one that needs a key.
 //!
 //! A reconfiguration replaces the server's own line, and removes the keys that could contradict it,
 //! such as `clientPortAddress`. Both files are read as a start reads them, so the comparison covers
@@ -25,6 +25,7 @@ pub struct NextStart {
     secure: Option<Address>,
     /// The hosts of the quorum and election ports; empty for all addresses.
     peer_hosts: Vec<String>,
+    has_key_store: bool,
 }
 
 impl NextStart {
@@ -53,6 +54,7 @@ impl NextStart {
             plain: plain.map(named),
             secure: secure.map(named),
             peer_hosts,
+            has_key_store: settings.get("ssl.keyStore.location").is_some(),
         })
     }
 
@@ -86,6 +88,7 @@ impl NextStart {
         warnings
             .chain(self.peer_warning(&before.peer_hosts))
             .chain(self.plaintext_warning(before))
+            .chain(self.key_store_warning(before))
             .collect()
     }
 
@@ -96,6 +99,17 @@ impl NextStart {
             format!(
                 "the line server.{} now makes {port} a plaintext client port; if it is meant for \
                  TLS, set secureClientPort={port} before the next restart",
+                self.me
+            )
+        })
+    }
+
+    fn key_store_warning(&self, before: &NextStart) -> Option<String> {
+        let (_, port) = self.secure.as_ref()?;
+        (before.secure.is_none() && !self.has_key_store).then(|| {
+            format!(
+                "the line server.{} now makes {port} a TLS port, but the config file has no \
+                 ssl.keyStore.location; without a key store, the next start is refused",
                 self.me
             )
         })
@@ -161,7 +175,7 @@ mod tests {
         ] {
             let expected = format!("{port} {host} instead of only 127.0.0.1");
             let mut warnings = warnings(keys, before, after);
-            warnings.retain(|it| !it.contains("plaintext"));
+            warnings.retain(|it| it.contains("listens on"));
             let is_right = matches!(&warnings[..], [only] if only.contains(&expected));
             assert!(is_right, "{keys} {before} {after}: {warnings:?}");
         }
@@ -210,12 +224,17 @@ mod tests {
     }
 
     #[test]
+    fn a_first_tls_port_without_a_key_store_gives_a_warning() {
+        assert!(warnings("", ";1", ";1;2")[0].contains("no ssl.keyStore.location"));
+    }
+
+    #[test]
     fn a_port_that_stays_or_narrows_gives_no_warning() {
         for (keys, before, after) in [
             (PLAIN, "", ""),
             (PLAIN, "", ";127.0.0.1:3"),
             ("clientPort=1\nclientPortAddress=", "", ";1"),
-            ("clientPort=1", "", ";1;2"),
+            ("clientPort=1\nssl.keyStore.location=/a.pem", "", ";1;2"),
             ("", ";1", ";10.0.0.1:1"),
             ("", ";10.0.0.1:1", ";127.0.0.1:1"),
             (SECURE, "", ";2"),

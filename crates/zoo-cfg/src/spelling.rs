@@ -154,13 +154,20 @@ pub(super) fn unknown_tls_key(key: &str) -> Option<String> {
     if names().any(|known| known == name) || keys::all_names().any(|known| known == key) {
         return None;
     }
-    let name = name.to_lowercase();
+    let (as_typed, name) = (name, name.to_lowercase());
     let meant = if ["enable", "enabled"].contains(&&*name) {
         Some(tls_switch(prefix).to_owned())
+    } else if keys::all_names().any(|known| known == as_typed) {
+        Some(as_typed.to_owned())
     } else {
         let name = name
             .replace(".path", ".location")
             .replace(".file", ".location");
+        let name = if name.ends_with("store") {
+            name + ".location"
+        } else {
+            name
+        };
         // Shared pairs of letters also match words in another order, as in `verifyHostname`.
         let scores = names().map(|it| (strsim::sorensen_dice(&name, &it.to_lowercase()), it));
         let similar = scores.filter(|(score, _)| *score >= 0.5);

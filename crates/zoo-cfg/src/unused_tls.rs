@@ -56,6 +56,8 @@ mod tests {
                 "ssl.quorum.verifyHostname",
                 "ssl.quorum.hostnameVerification",
             ),
+            ("ssl.secureClientPort", "secureClientPort"),
+            ("ssl.quorum.keyStore", "ssl.quorum.keyStore.location"),
             ("ssl.trustStore.path", "ssl.trustStore.location"),
             ("ssl.quorum.need.client.auth", "ssl.quorum.clientAuth"),
             ("metricsProvider.ssl.enabled", "metricsProvider.httpsPort"),

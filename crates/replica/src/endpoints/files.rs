@@ -80,11 +80,12 @@ impl Files {
         };
         // The warning is about the newest content, because the server may stop before its retry.
         let update = file.waiting.get_or_insert(update).clone();
-        let is_news = if let FileUpdate::Members { members, .. } = &update {
+        let is_news = if let FileUpdate::Members { members, is_member } = &update {
             let was_reported = matches!(&file.reported,
-                Some(FileUpdate::Members { members: last, .. }) if last.iter().eq(members.iter()));
+                Some(FileUpdate::Members { members: last, is_member: was_member })
+                    if last.iter().eq(members.iter()) && was_member == is_member);
             // The operator of a read-only file may have made the change by hand.
-            !was_reported && !stored.has_lines(members)
+            !was_reported && !stored.has_lines(members, *is_member)
         } else {
             file.reported.is_none()
         };

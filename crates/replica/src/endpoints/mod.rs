@@ -327,6 +327,7 @@ impl Endpoints {
     pub(crate) fn on_serving(&mut self, in_force: &Membership, epoch: Epoch) {
         self.listeners.on_serving(in_force.get(self.me));
         self.has_served = true;
+        self.stored.is_member |= in_force.get(self.me).is_some();
         if !self.file.is_empty() {
             self.routes.on_serving(in_force, epoch);
             self.emit_changes();
@@ -344,8 +345,8 @@ impl Endpoints {
         outcome: Result<(), &str>,
     ) {
         let written = (self.files).on_done(now, ticket, outcome, &self.stored, &mut self.outputs);
-        if let Some(FileUpdate::Members { members, .. }) = written {
-            self.stored.on_stored(members);
+        if let Some(FileUpdate::Members { members, is_member }) = written {
+            self.stored.on_stored(members, is_member);
         }
         self.report_failed_members();
     }

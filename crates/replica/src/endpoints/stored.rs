@@ -15,6 +15,8 @@ pub(super) struct StoredMembers {
     stored: Membership,
     /// The newer list that was last reported as missing.
     reported: Option<Membership>,
+    /// Whether this server's line is known to be among the members. A non-member has one too.
+    pub(super) is_member: bool,
 }
 
 impl StoredMembers {
@@ -22,13 +24,15 @@ impl StoredMembers {
         StoredMembers {
             stored: file.clone(),
             reported: None,
+            is_member: false,
         }
     }
 
-    pub(super) fn on_stored(&mut self, members: Membership) {
+    pub(super) fn on_stored(&mut self, members: Membership, is_member: bool) {
         *self = StoredMembers {
             stored: members,
             reported: None,
+            is_member,
         };
     }
 
@@ -38,8 +42,8 @@ impl StoredMembers {
     }
 
     /// Whether it differs from `members` at most in its version.
-    pub(super) fn has_lines(&self, members: &Membership) -> bool {
-        self.stored.iter().eq(members.iter())
+    pub(super) fn has_lines(&self, members: &Membership, is_member: bool) -> bool {
+        self.stored.iter().eq(members.iter()) && (is_member || !self.is_member)
     }
 
     /// `members` are in force, and were not stored. Returns a warning, once for each change.

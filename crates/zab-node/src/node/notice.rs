@@ -280,7 +280,9 @@ fn explain_pause(
 fn advice(need: &Need) -> &'static str {
     match need {
         Need::AllMembers => "a new cluster starts once all of its members are running",
-        Need::Majority { .. } => "a majority of the members must be running with their data",
+        Need::Majority { .. } => {
+            "a majority of the members must be running with their data, and reachable over the network"
+        }
         Need::Refounding { .. } | Need::StandaloneRun { .. } => {
             "too few members have kept their data; stop all nodes, and call `refound` for the one with the newest data \
              (`Builder::refound` in zab-tokio)"
@@ -291,7 +293,7 @@ fn advice(need: &Need) -> &'static str {
         Need::Disk { .. } => "this node's disk does not complete its syncs",
         Need::CatchUp { .. } => {
             "a leader is elected, and this node has yet to catch up with it; unless the leader \
-             is taking a snapshot for it, check its quorum port"
+             is taking a snapshot for it, check its quorum port and the network"
         }
         Need::Vote => "this node has lost data, and votes again once enough members with data run",
         Need::Membership => "this node is not a member; add it",

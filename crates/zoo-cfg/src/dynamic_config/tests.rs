@@ -17,6 +17,7 @@ const SETTINGS: &[&str] = &[
     "clientPort : 21\\\n  81",
     "ssl.keyStore.password=p\u{e4}ss\\\\",
     "maxClientCnxns=7",
+    "secureClientPort=0",
 ];
 
 /// Servers 1 to N in any roles, of which the last one votes.

@@ -133,3 +133,14 @@ fn a_failed_write_is_not_reported_if_the_file_was_corrected_by_hand() {
         assert_eq!(server.causes_of_failed_writes(), usize::from(warns));
     }
 }
+
+#[test]
+fn a_removed_server_reports_a_failed_write_and_one_that_was_never_a_member_does_not() {
+    let (file, without_me) = (list(&["a", "b"], 0), list(&["a", "b"], 7));
+    let without_me = without_me.without_member(ServerId(1));
+    let mut removed = Server::start(&file, &file).serving(&file);
+    removed.commit(&without_me);
+    assert_eq!(removed.causes_of_failed_writes(), 1);
+    let mut joining = Server::start(&file, &without_me).serving(&without_me);
+    assert_eq!(joining.causes_of_failed_writes(), 0);
+}
