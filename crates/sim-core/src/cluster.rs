@@ -43,7 +43,8 @@ const POLL_INTERVAL: Micros = SECOND / 50;
 /// Any method panics, with the seed and the events so far, as soon as one of these checks fails:
 ///
 /// - **Agreement.** All nodes apply the same commands in the same order. Their replies and states
-///   equal those of a reference copy that never restarts, so `apply` is deterministic.
+///   equal those of a reference copy that never restarts. That catches randomness in `apply`, but
+///   not a real clock, a host name or an environment variable, which all copies share.
 /// - **Durability.** A read sees every command that was committed before it began, whatever has
 ///   failed since.
 /// - **At most once.** No command is applied twice, or after it was rejected. One from
@@ -54,6 +55,7 @@ const POLL_INTERVAL: Micros = SECOND / 50;
 ///   shows none until it has caught up.
 /// - **No panic** in a node or in its state machine.
 /// - **Snapshots and encoding.** The state and the commands survive being saved and restored.
+///   [`Cluster::settle`] also applies commands during a save.
 /// - **Recovery.** All nodes serve again, and answer every request, once the faults have ended.
 /// - The invariants passed to [`Cluster::always`].
 ///

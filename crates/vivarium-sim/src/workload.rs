@@ -81,8 +81,9 @@ impl<S: 'static> Workload<S> {
         }
     }
 
-    /// Runs the jobs during the incidents, and until each has succeeded again. The clients then
-    /// finish their jobs, and close their sessions.
+    /// Runs the jobs during the incidents, and until each has succeeded again. Call it once.
+    /// The clients finish their jobs and close their sessions when the simulation next runs, as it
+    /// does in [`Workload::once`].
     ///
     /// # Panics
     /// If a job does not succeed within 80 simulated seconds after the incidents. The message
