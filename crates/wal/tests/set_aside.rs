@@ -203,3 +203,12 @@ fn a_full_volume_takes_only_the_older_snapshots_of_a_replaced_copy() {
     let (_, kept, _) = recover(&alone(), &mut copy);
     assert_eq!(kept.records.last().unwrap().zxid, LAST);
 }
+
+#[test]
+fn the_log_waits_for_the_directory_in_which_its_write_has_failed() {
+    let Harness { mut wal, .. } = log_with_snapshots();
+    wal.set_aside(Ticket(99));
+    wal.flush();
+    wal.on_free_space(FreeSpace::new(Directory::Data, 1, u64::MAX).while_log_waits());
+    assert!(wal.waits_for(Directory::Data) && !wal.waits_for(Directory::Log));
+}

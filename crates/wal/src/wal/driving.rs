@@ -57,7 +57,7 @@ impl Wal {
                 self.on_old_files_task(id, &bytes)?;
             }
             Some((expected, kind)) if expected == id => {
-                self.room.log_waits = false;
+                self.room.log_waits = None;
                 let reusable = self.buffer.capacity() + 1..=BUFFER_BYTES_MAX;
                 if bytes.is_empty() && reusable.contains(&bytes.capacity()) {
                     self.buffer = bytes;

@@ -70,7 +70,7 @@ impl Wal {
             "space is reserved only for an unfinished snapshot" =>
                 is_completing || self.snapshots.completing.is_none(),
             "a write that waits for space is in flight" =>
-                self.in_flight.is_some() || !self.room.log_waits,
+                self.in_flight.is_some() || self.room.log_waits.is_none(),
         }
     }
 }

@@ -218,7 +218,7 @@ impl Wal {
                 let prefix = core::mem::take(&mut old.prefix);
                 self.replacement = Some(Replacement::Done { prefix });
                 (self.old_files, self.in_flight) = (None, None);
-                self.room.log_waits = false;
+                self.room.log_waits = None;
                 self.measure(answer);
                 self.begin();
             }

@@ -36,8 +36,8 @@ pub(crate) struct DiskSpace {
     data: Option<Measured>,
     /// Removals under way.
     pub(super) removals: u32,
-    /// Whether the write in flight waits for space.
-    pub(super) log_waits: bool,
+    /// Where the write in flight waits for space, if it does.
+    pub(super) log_waits: Option<Directory>,
     /// An upper bound on the state's size in a snapshot.
     pub(super) state_bytes: u64,
 }
@@ -81,7 +81,9 @@ impl DiskSpace {
         if is_shared {
             *other = Some(now);
         }
-        self.log_waits |= free.log_waits;
+        if free.log_waits {
+            self.log_waits = Some(free.directory);
+        }
     }
 
     /// Whether there is enough space to keep obsolete files for reuse.
@@ -201,7 +203,7 @@ impl Wal {
     /// snapshots without waiting for one. Recovery tolerates a missing older snapshot. The newest
     /// one in the on-disk manifest must stay, because recovery would ignore a newer file.
     fn remove_ahead_of_manifest(&mut self) {
-        if !self.room.log_waits {
+        if self.room.log_waits.is_none() {
             return;
         }
         let newest = self.newest_snapshot().map(|(id, _)| id);
@@ -255,7 +257,7 @@ impl Wal {
         };
         self.room.removals == 0
             && !self.drops_snapshots()
-            && (self.room.log_waits || self.budget().is_some_and(is_full))
+            && (self.room.log_waits.is_some() || self.budget().is_some_and(is_full))
     }
 
     /// Whether a leader's snapshot of this size would not fit beside the unfinished snapshots.
@@ -271,7 +273,7 @@ impl Wal {
             return false;
         }
         if self.in_flight.is_some() {
-            return self.room.log_waits && directory == Directory::Log;
+            return self.room.log_waits == Some(directory);
         }
         let waits = match (self.queue.front(), self.segments.next) {
             (None, _) => return false,
@@ -290,7 +292,7 @@ impl Wal {
 
     fn is_freeing_space(&self) -> bool {
         // The manifest that drops snapshots may itself wait for space, or behind a write that does.
-        self.room.removals > 0 || self.drops_snapshots() && !self.room.log_waits
+        self.room.removals > 0 || self.drops_snapshots() && self.room.log_waits.is_none()
     }
 
     /// Notes the free space in a disk's answer.
