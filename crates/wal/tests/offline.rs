@@ -391,3 +391,13 @@ fn a_start_removes_the_link_that_kept_a_snapshot() {
             .all(|it| it.0 != kept_snapshot_file())
     );
 }
+
+#[test]
+fn a_refounded_ensemble_is_beyond_a_restore_that_its_survivor_has_missed() {
+    let mut disk = MemoryDisk::default();
+    found(&mut disk, 2).unwrap();
+    Wal::refound(&mut disk, IDENTITY.server).unwrap();
+    let (after_restore, later_elections) = (2 + 10_000, 10_000);
+    let accepted = recover(&mut disk).1.promise.accepted;
+    assert!(accepted >= Epoch(after_restore + later_elections));
+}

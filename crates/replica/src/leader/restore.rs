@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use zk_types::{Epoch, ErrorCode, SessionId, TxnHeader, Zxid, mutant};
 use znode_tree::{Refusal, RestoreStep};
 
-/// More epochs than the lost ensemble can have begun after its backup. `refound` skips as many.
+/// More epochs than the lost ensemble can have begun after its backup. `refound` must skip more.
 const EPOCHS_SKIPPED: u32 = 10_000;
 
 /// No server can lead once the epochs run out, so no backup may use up the last million.

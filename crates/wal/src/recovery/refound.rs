@@ -192,6 +192,7 @@ pub(super) fn is_intact(standing: Standing) -> bool {
     }
 }
 
-/// Epochs that are skipped: more than the lost servers can have led since. In a reused epoch,
-/// clients would mistake new transactions for old ones with the same zxid.
-const EPOCHS_SKIPPED: u32 = 10_000;
+/// Epochs that are skipped: more than the lost servers can have led since, even after a restore,
+/// which skips 10,000. In a reused epoch, clients would mistake new transactions for old ones with
+/// the same zxid.
+const EPOCHS_SKIPPED: u32 = 20_000;
