@@ -1,7 +1,7 @@
 //! Repository checks.
 
-mod claims;
 mod dependencies;
+mod extra_runs;
 mod files;
 mod links;
 mod modules;
@@ -110,7 +110,7 @@ fn check(depth: Depth) -> Result<bool> {
         ("scripts", scripts::check),
         ("modules", modules::check),
         ("links between documents", links::check),
-        ("tests named in documents", claims::check),
+        ("cited scenarios", extra_runs::check),
     ];
     let lints: [(&str, Check); 2] = [
         ("clippy", tools::check_clippy),
