@@ -326,7 +326,7 @@ impl Term {
                 .and_then(|server| *self.table.reports.get(&server)?)
             {
                 Some(last) if last > it.at && Time(last) < Time(it.at) + ping_interval => {
-                    it.at = last
+                    it.at = last;
                 }
                 Some(_) | None => expected.extend([id]),
             }
