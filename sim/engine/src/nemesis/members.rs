@@ -223,7 +223,7 @@ pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Vio
         }
         Fault::RestateMembers => reconfigure(fault, cx, |_, members| members)?,
         Fault::ChangePorts { quorum } => {
-            reconfigure(fault, cx, |_, members| with_ports(members, quorum))?
+            reconfigure(fault, cx, |_, members| with_ports(members, quorum))?;
         }
         Fault::MoveAll => cx.ensemble.move_all(cx.env),
         Fault::Move { server } => cx.ensemble.move_server(server, cx.env),
