@@ -92,14 +92,17 @@ impl ClientPort {
         if connection.has_provoked_close() || connection.is_over_byte_limit {
             return true;
         }
+        // The client has waited that long for a reply, without even a ping. Its request may be
+        // behind a handshake that has no reply either.
+        let read_timeout = connection.timeout() * 2 / 3;
+        let newest = connection.pending.back();
+        if newest.is_some_and(|it| has_waited(read_timeout, it.arrived)) {
+            return true;
+        }
         if connection.grant.is_some() {
             let oldest = connection.pending.front();
-            let is_stale = settings.throttles.closes_stale
+            return settings.throttles.closes_stale
                 && oldest.is_some_and(|it| has_waited(connection.timeout(), it.arrived));
-            // The client has waited that long for a reply, without even a ping.
-            let newest = connection.pending.back();
-            let read_timeout = connection.timeout() * 2 / 3;
-            return is_stale || newest.is_some_and(|it| has_waited(read_timeout, it.arrived));
         }
         let is_timed_out = has_waited(settings.handshake_timeout(), admitted);
         let Some(handshake) = connection.handshake else {
