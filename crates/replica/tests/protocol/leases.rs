@@ -246,3 +246,20 @@ pub(crate) fn a_server_that_never_catches_up_shortens_no_timeout() {
     ensemble.advance(TIMEOUT * 7 / 8);
     assert!(is_live(&mut ensemble, &client));
 }
+
+#[test]
+fn an_abandoned_handshake_at_a_lagging_server_does_not_take_the_session_back() {
+    let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
+    let (leader, lagging) = (ensemble.leader(), (ensemble.leader() + 1) % 3);
+    ensemble.apply_behind_disk(lagging);
+    ensemble.set_hung(Some(lagging));
+    let client = connect(&mut ensemble, leader);
+    let request = connect_request(client.session, &client.password);
+    let (abandoned, _) = ensemble.handshake(lagging, &request);
+    let (current, response) = ensemble.handshake(leader, &request);
+    assert!(Client::from_response(current, &response).is_some());
+    ensemble.set_hung(None);
+    ensemble.advance(TICK);
+    assert!(!ensemble.is_open(lagging, abandoned));
+    assert!(ensemble.is_open(leader, current));
+}
