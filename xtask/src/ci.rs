@@ -1,6 +1,6 @@
 //! `cargo xtask ci`: runs the lints and tests of CI. `--long` adds differential and mutation
-//! testing, the scenarios with the shipped mechanisms, faults on real servers, and the example that
-//! composes the four crates.
+//! testing, all golden runs, the scenarios with the shipped mechanisms, faults on real servers, and
+//! the example that composes the four crates.
 
 use crate::{platform, read_options, simulate, test, workbench};
 use anyhow::{Context, Result};
@@ -15,12 +15,13 @@ Run what CI runs: all tests, and `tidy --lints`, which includes formatting and c
 Usage: cargo xtask ci [--long [--strict]]
 
   --long   Also run all of `tidy`, compare behaviour with Apache ZooKeeper, check
-           that the simulator finds a sample of deliberate bugs, run the scenarios
-           with the shipped mechanisms, run twenty seeds on real servers, and a
-           hundred on the example store.
+           that the simulator finds a sample of deliberate bugs, repeat all golden
+           runs, run the scenarios with the shipped mechanisms, run twenty seeds on
+           real servers, and a hundred on the example store.
   --strict Fail if Apache ZooKeeper cannot be installed, instead of skipping it.";
 
-const LONG_COMMANDS: [&[&str]; 4] = [
+const LONG_COMMANDS: [&[&str]; 5] = [
+    &["simulate", "golden"],
     &["simulate", "shipped"],
     &["interop", "--only", "differential"],
     &["mutants", "--quick"],
