@@ -2,13 +2,14 @@
 //! `promise` (accepted epoch and voter state) and `manifest` (valid files) each hold two copies,
 //! 4096 bytes apart.
 
+use crate::disks::{contents, write};
 use crate::scrub::run;
 use crate::support::disk::{Crash, MemDisk, Stopped};
 use crate::support::harness::{Harness, config, recover, snapshot_name};
 use crate::support::model::{Sink, txn};
 use wal::{
-    Directory, Disk, DiskOp, File, Finding, Lane, RecoveryError, RefoundError, Repair, Settled,
-    Ticket, Wal, WalConfig,
+    Directory, Disk, DiskOp, File, Finding, Lane, MemoryDisk, RecoveryError, RefoundError, Repair,
+    Settled, Ticket, Unread, Wal, WalConfig,
 };
 use zk_types::{Chain, Epoch, Promise, Record, RecordBody, Standing, Zxid};
 
@@ -40,6 +41,39 @@ fn flip_bits(disk: &mut MemDisk, file: &File, offsets: &[usize]) {
         bytes[*offset] ^= 1;
     }
     disk.replace(file, bytes);
+}
+
+#[test]
+fn a_failed_start_leaves_no_part_of_a_promise_in_place_of_the_missing_one() {
+    let log = durable_log();
+    let config = without_peers(&log.config);
+    let start = |disk: &mut MemoryDisk| Wal::recover(config.clone(), disk, 1, &mut Unread).is_ok();
+    let promise = in_log("promise");
+    let mut missing = MemoryDisk::default();
+    for (file, _) in log.disk.clone().list().unwrap() {
+        if file != promise {
+            let bytes = log.disk.contents(&file).unwrap();
+            missing.run(&write(&file, 0, &bytes)).unwrap();
+        }
+    }
+    let files_after_a_start = |mut disk: MemoryDisk| {
+        assert!(start(&mut disk));
+        let mut files = contents(&mut disk);
+        files.retain(|(file, _)| file.name.starts_with("promise"));
+        files
+    };
+    let whole = files_after_a_start(missing.clone());
+    for attempt in 0.. {
+        let mut disk = missing.clone();
+        disk.fail_after(attempt / 8, attempt);
+        if start(&mut disk) {
+            assert!(attempt > 0);
+            break;
+        }
+        let left = contents(&mut disk).into_iter().find(|it| it.0 == promise);
+        assert!(left.is_none_or(|it| it == whole[0]), "attempt {attempt}");
+        assert!(files_after_a_start(disk) == whole, "attempt {attempt}");
+    }
 }
 
 #[test]

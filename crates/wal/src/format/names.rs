@@ -52,6 +52,10 @@ pub(crate) fn promise() -> File {
     log_file("promise")
 }
 
+pub(crate) fn promise_unfinished() -> File {
+    log_file("promise.tmp")
+}
+
 pub(crate) fn history() -> File {
     log_file("history")
 }
@@ -181,7 +185,7 @@ pub(crate) fn parse(file: &File) -> Option<Name> {
     match file.directory {
         Directory::Log => match name {
             "identity" | "promise" | "manifest" | "history" => Some(Name::Metadata),
-            "identity.tmp" | "history.tmp" => Some(Name::Unfinished),
+            "identity.tmp" | "promise.tmp" | "history.tmp" => Some(Name::Unfinished),
             _ => name
                 .strip_prefix("log.")
                 .and_then(hex)

@@ -136,7 +136,9 @@ pub(super) fn replace_lost_promise<D: Disk>(
 ) -> Result<(u64, Promise), RecoveryError<D::Error>> {
     let promise = later_promise(last_epoch, standing);
     let kind = promise::kind(storage_id);
-    access.run_all(&kind.replace(&names::promise(), 1, &promise::encode(promise)))?;
+    // The old file may only be missing for now. A half-written one would be in its way.
+    let (from, to) = (names::promise_unfinished(), names::promise());
+    access.run_all(&kind.create_atomically(from, to, &promise::encode(promise)))?;
     Ok((1, promise))
 }
 
