@@ -601,3 +601,30 @@ fn a_damage_error_names_the_file_and_offset() {
     assert!(message.contains(&file.name), "{message}");
     assert!(message.contains("is damaged at byte"), "{message}");
 }
+
+/// A disk without room for another file.
+struct NoNewFiles(MemDisk);
+
+impl Disk for NoNewFiles {
+    type Error = Stopped;
+
+    fn list(&mut self) -> Result<Vec<(File, u64)>, Stopped> {
+        self.0.list()
+    }
+
+    fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, Stopped> {
+        match op {
+            DiskOp::Write { file, .. } if self.0.contents(file).is_none() => Err(Stopped),
+            _ => self.0.run(op),
+        }
+    }
+}
+
+#[test]
+fn a_corrupt_promise_is_replaced_on_a_full_disk() {
+    let log = durable_log();
+    let mut disk = NoNewFiles(log.disk.clone());
+    flip_bits(&mut disk.0, &in_log("promise"), &[8, 4096 + 8]);
+    let recovered = Wal::recover(without_peers(&log.config), &mut disk, 1, &mut Unread);
+    assert_eq!(recovered.unwrap().1.promise.standing, Standing::Member);
+}

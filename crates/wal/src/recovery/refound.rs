@@ -5,7 +5,7 @@ use super::access::Access;
 use super::outcome::messages;
 use super::owner::{self, Owner};
 use super::{Recovered, RecoveryError, open_whole, verdict};
-use crate::format::{names, promise};
+use crate::format::{names, promise, slots};
 use crate::snapshot::Unread;
 use crate::wal::Opened;
 use crate::{Disk, File, Repair, Wal, WalConfig};
@@ -136,9 +136,14 @@ pub(super) fn replace_lost_promise<D: Disk>(
 ) -> Result<(u64, Promise), RecoveryError<D::Error>> {
     let promise = later_promise(last_epoch, standing);
     let kind = promise::kind(storage_id);
-    // The old file may only be missing for now. A half-written one would be in its way.
-    let (from, to) = (names::promise_unfinished(), names::promise());
-    access.run_all(&kind.create_atomically(from, to, &promise::encode(promise)))?;
+    let (file, payload) = (names::promise(), promise::encode(promise));
+    // Overwriting needs no space. A file that must grow could stay half written, in the way of the
+    // real one, which may only be missing for now.
+    access.run_all(&if access.length(&file) == Some(slots::FILE_BYTES) {
+        kind.replace(&file, 1, &payload)
+    } else {
+        kind.create_atomically(names::promise_unfinished(), file, &payload)
+    })?;
     Ok((1, promise))
 }
 
