@@ -16,6 +16,7 @@ mod compat;
 pub mod dev;
 pub mod import;
 pub mod kerberos;
+mod logged_members;
 mod member_files;
 pub mod members;
 pub mod migrate;

@@ -4,6 +4,7 @@ use crate::audit::audit_log;
 use crate::config::{PeerKerberosSettings, PeerListenOn, ServerConfig};
 use crate::kerberos;
 use crate::log::Log;
+use crate::logged_members::holds_members;
 use crate::member_files;
 use crate::notices;
 use crate::outcome::ServeError;
@@ -28,12 +29,14 @@ pub use crate::compat::{all_settings, options, settings};
 /// Builds the settings of a server. Locks the data directories and reads the certificates.
 ///
 /// # Errors
-/// If a host name does not resolve, or a directory or certificate cannot be used.
+/// If a host name does not resolve, a directory or certificate cannot be used, or only a dynamic
+/// config file makes this server the sole voter.
 #[deny(
     unused_variables,
     reason = "a setting that is parsed must be passed on"
 )]
 pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSettings, ServeError> {
+    configured.check_sole_voter(|| holds_members(&configured.server, log))?;
     let Configured {
         server,
         members,
@@ -265,16 +268,8 @@ pub(crate) fn basic_settings(config: ServerConfig, log: Log) -> Result<ServerSet
         backlog,
         when_missing,
     } = config;
-    let timeout = |directory: &Path| {
-        log.warn(format_args!(
-            "another server uses {}: waiting up to {} s for it to end",
-            directory.display(),
-            LOCK_TIMEOUT.as_secs()
-        ));
-        LOCK_TIMEOUT
-    };
     let directories =
-        DataDirectories::open_patiently(&data_dir, &data_log_dir, when_missing, timeout)?;
+        DataDirectories::open_patiently(&data_dir, &data_log_dir, when_missing, lock_timeout(log))?;
     let client_address = match &client_host {
         None => BoundPort::wildcard(client_port),
         Some(host) if is_wildcard_host(host) => BoundPort::wildcard(client_port),
@@ -296,6 +291,18 @@ pub(crate) fn basic_settings(config: ServerConfig, log: Log) -> Result<ServerSet
     settings.backlog = backlog;
     settings.events = log_while_running(log, name);
     Ok(settings)
+}
+
+/// How long to wait for a directory that another server uses. Logs the wait.
+pub(crate) fn lock_timeout(log: Log) -> impl Fn(&Path) -> Duration {
+    move |directory: &Path| {
+        log.warn(format_args!(
+            "another server uses {}: waiting up to {} s for it to end",
+            directory.display(),
+            LOCK_TIMEOUT.as_secs()
+        ));
+        LOCK_TIMEOUT
+    }
 }
 
 /// The command logs why a server stops. Its last change of role would read like an election.
@@ -334,10 +341,12 @@ pub fn start_line(arguments: &[String], config: &ServerConfig) -> String {
     )
 }
 
-/// Listeners for `SIGTERM` and `SIGINT`.
+/// Listeners for `SIGTERM` and `SIGINT`. With `VIVARIUM_IGNORE_SIGINT=1`, which `zkServer.sh start`
+/// sets, `SIGINT` has no effect.
 pub struct StopSignals {
     terminate: Signal,
     interrupt: Signal,
+    ignores_interrupt: bool,
 }
 
 impl StopSignals {
@@ -350,14 +359,18 @@ impl StopSignals {
         Ok(StopSignals {
             terminate: signal(SignalKind::terminate())?,
             interrupt: signal(SignalKind::interrupt())?,
+            // An inherited "ignore" cannot tell: every `vivarium serve &` in a script has it, and
+            // `kill -INT` must stop those.
+            ignores_interrupt: std::env::var_os("VIVARIUM_IGNORE_SIGINT")
+                .is_some_and(|it| it == "1"),
         })
     }
 
-    /// Waits for either signal.
+    /// Waits for a signal to stop.
     pub async fn asked(&mut self) {
         tokio::select! {
             _ = self.terminate.recv() => {}
-            _ = self.interrupt.recv() => {}
+            _ = self.interrupt.recv(), if !self.ignores_interrupt => {}
         }
     }
 }

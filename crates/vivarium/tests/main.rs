@@ -28,6 +28,7 @@ mod servers;
 mod session_secrets;
 mod shared_options;
 mod shell;
+mod sole_voter;
 mod super_user;
 mod support;
 mod testbed;

@@ -40,6 +40,7 @@ mod secure_port;
 mod server_config;
 mod session_secrets;
 mod settings;
+mod sole_voter;
 mod sources;
 mod spelling;
 mod storage;

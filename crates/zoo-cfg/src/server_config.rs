@@ -10,6 +10,7 @@ use crate::listen_host::{
 use crate::members::{ensemble_or_none, my_id, server_lines};
 use crate::secure_port::secure_address;
 use crate::settings::{ConfigError, Settings, Warning};
+use crate::sole_voter::{self, is_sole_voter};
 use crate::storage::{segment_bytes, snapshot_log_bytes, snapshots_kept};
 use crate::values::{INT, ReadFile, config_error, millis, non_negative, number, strict_boolean};
 use replica::{
@@ -103,14 +104,12 @@ impl ServerConfig {
         let voters = servers
             .iter()
             .filter(|line| line.role == PeerRole::Participant);
-        // A sole voter bootstraps alone. If its file lists the others as observers by mistake, it
-        // would begin a second ensemble. A dynamic file has the ensemble's own list.
-        let is_meant = standalone == Some(false) || settings.get("dynamicConfigFile").is_some();
-        if !is_meant && voters.clone().map(|line| line.id).eq([me]) {
-            return Err(config_error(
-                "a standalone server cannot have observers; list more participants, or set \
-                 standaloneEnabled=false",
-            ));
+        // With a dynamic file, the data decides: see `Configured::check_sole_voter`.
+        let is_static = settings.get("dynamicConfigFile").is_none();
+        if is_static && standalone != Some(false) && is_sole_voter(&servers, me) {
+            return Err(sole_voter::refusal(&format!(
+                "server {me} is listed as the only voter, but a standalone server cannot have observers"
+            )));
         }
         let voters = voters.filter_map(|voter| entries.iter().find(|one| one.line.id == voter.id));
         replica.members = voters

@@ -6,6 +6,7 @@
 
 mod apply;
 mod backup;
+mod logged_members;
 mod migration;
 mod past;
 mod replicated;
