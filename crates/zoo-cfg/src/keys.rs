@@ -197,6 +197,23 @@ mod tests {
     }
 
     #[test]
+    fn a_trust_store_for_one_direction_is_refused_with_the_key_to_use() {
+        for prefix in ["ssl.", "ssl.quorum."] {
+            for name in ["location", "password", "passwordPath", "type", "file"] {
+                let file = format!("dataDir=/d\nclientPort=1\n{prefix}server.trustStore.{name}=");
+                // A template may leave the value empty.
+                crate::tests::build(&file).unwrap();
+                let error = crate::tests::refusal(&format!("{file}secret"), &[]);
+                let advice = format!("use {prefix}trustStore.location");
+                assert!(
+                    error.contains(&advice) && !error.contains("secret"),
+                    "{error}"
+                );
+            }
+        }
+    }
+
+    #[test]
     fn a_wildcard_does_not_match_an_empty_suffix() {
         assert!(find_key("server.").is_none());
         assert!(find_key("ssl").is_none());

@@ -58,6 +58,12 @@ impl MetricsPort {
             None if https.is_some() => None,
             port => Some(port.unwrap_or(7_000)),
         };
+        // Two zeros ask for two free ports.
+        let (http, accepts) = if http == https && http != Some(0) {
+            (None, Accepts::Both)
+        } else {
+            (http, Accepts::Tls)
+        };
         let host = listen_host(settings, "metricsProvider.httpHost");
         let port = |number, tls| MetricsPort {
             host: host.map(str::to_owned),
@@ -70,7 +76,7 @@ impl MetricsPort {
         if let Some(number) = https {
             let needs = strict_boolean(settings, "metricsProvider.ssl.need.client.auth")?;
             let needs = needs != Some(false);
-            let tls = PortTls::build(settings, "metricsProvider.ssl.", needs, Accepts::Tls)?;
+            let tls = PortTls::build(settings, "metricsProvider.ssl.", needs, accepts)?;
             ports.push(port(number, Some(tls)));
         }
         Ok(ports)
@@ -140,6 +146,27 @@ mod tests {
         assert!(ports[0].tls.as_ref().unwrap().is_only_tls());
         let (both, _) = build(&format!("{file}metricsProvider.httpPort=7000\n")).unwrap();
         assert_eq!(both.len(), 2);
+    }
+
+    #[test]
+    fn equal_ports_serve_both_protocols_unless_they_are_zero() {
+        let ports = |http: &str, https: u16| {
+            let file = format!(
+                "metricsProvider.className={PROMETHEUS}\n{http}\nmetricsProvider.httpsPort={https}\n\
+                 metricsProvider.ssl.keyStore.location=/a/own.pem\n\
+                 metricsProvider.ssl.trustStore.location=/a/authority.pem\n"
+            );
+            let ports = build(&file).unwrap().0.into_iter();
+            let accepts = ports.map(|it| it.tls.map_or(Accepts::Plain, |tls| tls.accepts));
+            accepts.collect::<Vec<_>>()
+        };
+        assert_eq!(ports("metricsProvider.httpPort=9", 9), [Accepts::Both]);
+        assert_eq!(
+            ports("metricsProvider.httpPort=0", 0),
+            [Accepts::Plain, Accepts::Tls]
+        );
+        // The default of `httpPort` must not let plain text in.
+        assert_eq!(ports("", 7_000), [Accepts::Tls]);
     }
 
     #[test]

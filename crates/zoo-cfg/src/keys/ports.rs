@@ -94,7 +94,8 @@ pub(super) const METRICS: Topic = Topic {
         file_only(
             "metricsProvider.httpsPort",
             "none",
-            "Metrics port for HTTPS. Setting it without `httpPort` disables HTTP.",
+            "Metrics port for HTTPS. Setting it without `httpPort` disables HTTP. \
+                 If the two are equal and not 0, that port serves both, and HTTP needs no client certificate.",
         ),
         file_only(
             "metricsProvider.ssl.*",

@@ -58,6 +58,23 @@ pub(super) const WITHOUT_EFFECT: &[KeyGroup] = &[
         origin: Origin::Property,
         class: Class::Refused(JAVA_CLASS),
     },
+    // A server that ignored these would admit whoever the other trust store's CAs have signed.
+    KeyGroup {
+        names: &["ssl.server.trustStore.*"],
+        origin: Origin::Property,
+        class: Class::Refused(
+            "one trust store is used in both directions; use ssl.trustStore.location for the \
+             CAs of the clients that may connect",
+        ),
+    },
+    KeyGroup {
+        names: &["ssl.quorum.server.trustStore.*"],
+        origin: Origin::Property,
+        class: Class::Refused(
+            "one trust store is used in both directions; use ssl.quorum.trustStore.location for the \
+             CAs of the servers that may connect",
+        ),
+    },
     KeyGroup {
         names: &[
             "ssl.client.*",

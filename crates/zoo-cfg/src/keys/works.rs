@@ -123,7 +123,8 @@ pub const TOPICS: &[Topic] = &[
             file_only(
                 "standaloneEnabled",
                 "true",
-                "`false` allows an ensemble with a single voter, if it has an observer or `reconfigEnabled=true`. Otherwise a single server runs standalone.",
+                "`false` allows an ensemble with a single voter, if it has an observer or `reconfigEnabled=true`. Otherwise a single server runs standalone. \
+                 See [a single voter with observers](membership.md#a-single-voter-with-observers).",
             ),
             file_only(
                 "reconfigEnabled",

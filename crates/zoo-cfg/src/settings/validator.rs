@@ -50,7 +50,9 @@ impl Validator {
                 expected: format!("true or false{}", hint(&value)),
             });
         }
-        if let Some(why) = unknown_tls_key(key) {
+        if !matches!(group.class, Class::Refused(_))
+            && let Some(why) = unknown_tls_key(key)
+        {
             let text = format!("{place}: {} has no effect: {why}", visible(key));
             self.warnings.push(Warning::actionable(text));
             return Ok(Some(value));
