@@ -95,7 +95,7 @@ type PrintResult = io::Result<Result<(), String>>;
 fn print_file(path: &Path, out: &mut Printer<'_>, log: Log) -> PrintResult {
     let file = match fs::read(path) {
         Ok(file) => file,
-        Err(error) => return Ok(Err(error.to_string())),
+        Err(error) => return Ok(Err(why_unread(&error))),
     };
     if unused::is_unused_segment(path, &file) {
         let name = path.display();
@@ -106,7 +106,7 @@ fn print_file(path: &Path, out: &mut Printer<'_>, log: Log) -> PrintResult {
     }
     let contents = match decompress(&file) {
         Ok(contents) => contents,
-        Err(error) => return Ok(Err(error.to_string())),
+        Err(error) => return Ok(Err(why_unread(&error))),
     };
     match contents.get(..4) {
         Some(b"ZKLG") => print_apache_log(&contents, out),
@@ -120,6 +120,15 @@ fn print_file(path: &Path, out: &mut Printer<'_>, log: Log) -> PrintResult {
             "this is neither a log nor a snapshot, of Apache ZooKeeper or of vivarium".to_owned(),
         )),
     }
+}
+
+fn why_unread(error: &io::Error) -> String {
+    if error.kind() == ErrorKind::OutOfMemory {
+        return "out of memory, because `inspect` reads the whole file at once; this does not mean that the file \
+                or the disk is damaged; run it with more memory"
+            .to_owned();
+    }
+    error.to_string()
 }
 
 fn print_apache_log(file: &[u8], out: &mut Printer<'_>) -> PrintResult {

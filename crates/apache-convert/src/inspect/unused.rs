@@ -5,7 +5,8 @@ use std::path::Path;
 use wal::SegmentReader;
 
 /// Whether a file is the newest segment, and has only zeros or the records of an earlier use. An
-/// older segment with such contents has lost its records.
+/// older segment with such contents has lost its records. Without a manifest beside it, the file
+/// may be a copy of such a segment.
 pub(super) fn is_unused_segment(path: &Path, contents: &[u8]) -> bool {
     let Some(own) = generation(path) else {
         return false;
@@ -18,7 +19,9 @@ pub(super) fn is_unused_segment(path: &Path, contents: &[u8]) -> bool {
         .into_iter()
         .flatten()
         .flatten();
-    is_blank && siblings.all(|other| generation(&other.path()) <= Some(own))
+    is_blank
+        && path.with_file_name("manifest").is_file()
+        && siblings.all(|other| generation(&other.path()) <= Some(own))
 }
 
 /// Apache's logs have the same prefix, but no leading zeros.
