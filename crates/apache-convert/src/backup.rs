@@ -96,12 +96,23 @@ impl Spool for SpoolFile {
 
 const PART_BYTES: u64 = 256 << 10;
 const APACHE_TOO_LARGE: &str = "this server lacks the memory to read such a large Apache snapshot; put it in an empty \
-    directory DIR as snapshot.ZXID, with the last zxid that `vivarium inspect` shows and without its 0x; convert it \
-    with `vivarium import DIR --to NEWDIR` and `vivarium backup --from NEWDIR FILE`, and restore the result";
+    directory DIR as snapshot.0, convert it with `vivarium import DIR --to NEWDIR` and \
+    `vivarium backup --from NEWDIR FILE`, and restore the result";
 
 /// Whether a file with these first bytes may be a backup.
 pub fn may_be_backup(beginning: &[u8]) -> bool {
     may_begin_with(beginning, &[VIVARIUM_MAGIC, APACHE_MAGIC])
+}
+
+/// Whether this is a backup in Vivarium's format, plain or in gzip. Reads only its beginning.
+#[doc(hidden)]
+pub fn is_vivarium_backup(mut file: impl Read) -> bool {
+    let mut magic = [0; VIVARIUM_MAGIC.len()];
+    let mut read = file.read_exact(&mut magic);
+    if magic.starts_with(&GZIP) {
+        read = MultiGzDecoder::new(io::Cursor::new(magic).chain(file)).read_exact(&mut magic);
+    }
+    read.is_ok() && magic == VIVARIUM_MAGIC
 }
 
 /// The error message for a file that is not a backup.

@@ -1,6 +1,6 @@
 //! Lists an Apache ZooKeeper server's data files.
 
-use super::MoveError;
+use super::{MoveError, is_vivarium_backup};
 use apache_files::{FileName, read_epoch};
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -67,6 +67,13 @@ impl ApacheFiles {
     pub(crate) fn paths(&self) -> impl DoubleEndedIterator<Item = &Path> {
         let all = self.snapshots.iter().chain(&self.logs);
         all.map(|(_, path)| path.as_path())
+    }
+
+    /// Fails if a snapshot is a Vivarium backup. Scripts for Apache restore one by putting it here.
+    pub(crate) fn refuse_backup(&self) -> Result<(), MoveError> {
+        let mut paths = self.snapshots.iter().map(|(_, path)| path);
+        let backup = paths.find(|path| fs::File::open(path).is_ok_and(is_vivarium_backup));
+        backup.map_or(Ok(()), |path| Err(MoveError::VivariumBackup(path.clone())))
     }
 
     /// Whether the logs must be in another directory: there are several snapshots but no log,

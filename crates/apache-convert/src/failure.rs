@@ -31,8 +31,9 @@ pub enum MoveError {
     NoSnapshot(PathBuf),
     /// The old directory has snapshots, and the log between them lies elsewhere.
     #[error(
-        "{0} holds several snapshots but no transaction log, so the latest writes would be lost; nothing was written; \
-         pass the old dataLogDir with --log-dir, or pass {0} itself if there is no other log"
+        "{0} holds several snapshots, but the transaction log is missing or ends before them, so the latest writes \
+         would be lost; nothing was written; pass the old dataLogDir with --log-dir, or pass {0} itself if \
+         there is no other log"
     )]
     NoLog(PathBuf),
     /// The old server never had a write, or its log lies elsewhere.
@@ -92,6 +93,12 @@ pub enum MoveError {
     /// The Vivarium server's log is not in this directory.
     #[error("{0} has no transaction log; pass the server's dataLogDir with --log-dir")]
     LogElsewhere(PathBuf),
+    /// A Vivarium backup has the name of an Apache snapshot.
+    #[error(
+        "{0} is a Vivarium backup, not an Apache ZooKeeper snapshot; move it out of that directory, start the \
+         servers, and run `vivarium restore -s HOST:ADMIN_PORT --password-file PASSWORD_FILE BACKUP`"
+    )]
+    VivariumBackup(PathBuf),
 }
 
 /// A starting server is told to create a missing directory, which would not help an export.
@@ -162,6 +169,7 @@ impl MoveError {
             | MoveError::HasData(_)
             | MoveError::MyId(_)
             | MoveError::NoLog(_)
+            | MoveError::VivariumBackup(_)
             | MoveError::NoTransaction(_)
             | MoveError::NothingToExport(_) => 2,
             MoveError::NoSnapshot(_) | MoveError::Directory(_) | MoveError::StillRunning(_) => 3,

@@ -20,6 +20,8 @@ struct Loader {
     sessions: Sessions,
     /// The last digest in Apache's files, with its zxid.
     digest: Option<(Zxid, u64)>,
+    /// The last write of which the snapshot may hold a part.
+    snapshot_end: Zxid,
     /// The last transaction in the logs that were read, whether or not the snapshot has it.
     last_logged: Zxid,
     /// The last file that was read, and where its last record begins.
@@ -40,7 +42,7 @@ pub(crate) fn read(files: &ApacheFiles, log: Log) -> Result<StoredState, MoveErr
     let Some((newest, newest_path)) = files.snapshots.last() else {
         return read_logs_only(files, log);
     };
-    let (snapshot, mut loader) = newest_valid(files, log)?;
+    let (snapshot, mut loader, snapshot_last) = newest_valid(files, log)?;
     if files.logs.is_empty() && !files.has_all_logs {
         log.warn(
             "there is only a snapshot and no transaction log, so any writes after that snapshot are missing; if the \
@@ -48,6 +50,7 @@ pub(crate) fn read(files: &ApacheFiles, log: Log) -> Result<StoredState, MoveErr
              file or with --log-dir",
         );
     }
+    // Replay begins at the zxid in the name: the snapshot may lack any part of a later write.
     let mut order = Order::behind(snapshot);
     let starts: Vec<Zxid> = files.logs.iter().map(|(first, _)| *first).collect();
     let unneeded = starts.len() - logs_behind(snapshot, &starts).len();
@@ -61,7 +64,19 @@ pub(crate) fn read(files: &ApacheFiles, log: Log) -> Result<StoredState, MoveErr
         let why = Unusable::NotReached(order.last());
         return Err(Unusable::of(newest_path)(why));
     }
-    loader.finish(order.last(), log)
+    let (replayed, end) = (order.last(), loader.snapshot_end);
+    if replayed >= end {
+        return loader.finish(replayed, log);
+    }
+    log.warn(format_args!(
+        "the snapshot ends at zxid {end}, but no transaction log has the writes after {replayed}; if clients wrote \
+         while Apache took the snapshot, the result may hold part of a multi, or a write without an earlier one; \
+         check the data, or move the result away and import a stopped server's snapshots and logs"
+    ));
+    // A digest that differs would be blamed on Apache's leader.
+    loader.digest = None;
+    // With an earlier zxid, new writes could reuse those of the imported znodes.
+    loader.finish(snapshot_last, log)
 }
 
 /// Reads the logs of a server without a snapshot. Version 3.4 writes its first snapshot only after
@@ -78,6 +93,7 @@ fn read_logs_only(files: &ApacheFiles, log: Log) -> Result<StoredState, MoveErro
         tree: Adoption::without_snapshot(TreeConfig::new(rand::random())),
         sessions: Sessions::new(),
         digest: None,
+        snapshot_end: Zxid::ZERO,
         last_logged: Zxid::ZERO,
         last_record: (files.directory.clone(), 0),
     };
@@ -88,13 +104,14 @@ fn read_logs_only(files: &ApacheFiles, log: Log) -> Result<StoredState, MoveErro
     loader.finish(order.last(), log)
 }
 
-/// The newest valid snapshot. Apache writes snapshots in place, so a crash leaves incomplete files.
-fn newest_valid(files: &ApacheFiles, log: Log) -> Result<(Zxid, Loader), MoveError> {
+/// The newest valid snapshot: the zxid in its name, its contents, and its last zxid. Apache writes
+/// snapshots in place, so a crash leaves incomplete files.
+fn newest_valid(files: &ApacheFiles, log: Log) -> Result<(Zxid, Loader, Zxid), MoveError> {
     let mut first_failure = None;
     for (zxid, path) in files.snapshots.iter().rev() {
         let file = fs::read(path).map_err(MoveError::file("read", path))?;
         match Loader::from_snapshot(path, &file) {
-            Ok((loader, _)) => return Ok((*zxid, loader)),
+            Ok((loader, last)) => return Ok((*zxid, loader, last)),
             Err(why) => {
                 let path = path.display();
                 log.warn(format_args!("{path}: {why}; trying an older snapshot"));
@@ -109,7 +126,7 @@ fn newest_valid(files: &ApacheFiles, log: Log) -> Result<(Zxid, Loader), MoveErr
 }
 
 impl Loader {
-    /// Loads a snapshot. Also returns the zxid of its last transaction.
+    /// Loads a snapshot. Also returns its last zxid, which may be the start of an epoch.
     fn from_snapshot(path: &Path, file: &[u8]) -> Result<(Loader, Zxid), Unusable> {
         let contents = decompress(file)?;
         let (head, mut nodes) = read_snapshot(&contents)?;
@@ -118,21 +135,28 @@ impl Loader {
         while let Some(node) = nodes.next() {
             let node = node?;
             let acl = head.access.get(node.access);
-            latest = latest.max(node.stat.mzxid).max(node.stat.pzxid);
+            // This znode's zxid comes from a config file, even if there never was a write.
+            if &*node.path != "/zookeeper/config" {
+                latest = latest.max(node.stat.mzxid).max(node.stat.pzxid);
+            }
             tree.add(&node.path, node.data, acl.as_deref(), &node.stat)
                 .map_err(|misfit| Unusable::Misfit { offset, misfit })?;
             offset = nodes.offset();
         }
         let trailer = nodes.finish()?;
+        // Releases before 3.9 state the last zxid only with the digest, and those before 3.6 never.
+        let stated = trailer.last_zxid.or(trailer.digest.map(|(zxid, _)| zxid));
+        // The start of an epoch is not a write, and no log has it.
+        let snapshot_end = stated.filter(|zxid| zxid.counter() > 0).unwrap_or(latest);
         let loader = Loader {
             tree,
             sessions: Sessions::from_entries(head.sessions),
             digest: trailer.digest,
+            snapshot_end,
             last_logged: Zxid::ZERO,
             last_record: (path.to_path_buf(), offset),
         };
-        // Older releases do not write the last transaction.
-        Ok((loader, trailer.last_zxid.unwrap_or(latest)))
+        Ok((loader, snapshot_end.max(stated.unwrap_or(Zxid::ZERO))))
     }
 
     /// Replays the transactions of a log file that come after the snapshot.

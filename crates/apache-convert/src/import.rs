@@ -26,6 +26,7 @@ const STAGED: &str = "vivarium-1.part";
 /// When the old data is incomplete, or the new directory cannot be written.
 pub fn import(arguments: &ImportArguments, log: Log) -> Result<(), MoveError> {
     let files = ApacheFiles::list(&arguments.from, arguments.log_dir.as_deref())?;
+    files.refuse_backup()?;
     if files.lacks_logs() {
         return Err(MoveError::NoLog(files.directory));
     }

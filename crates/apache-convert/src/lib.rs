@@ -25,7 +25,7 @@ mod past;
 mod start_check;
 
 pub use arguments::{ExportArguments, ImportArguments, InspectArguments, InspectOptions};
-pub use backup::{NO_BACKUP, may_be_backup, read_backup, spool_backup};
+pub use backup::{NO_BACKUP, is_vivarium_backup, may_be_backup, read_backup, spool_backup};
 #[expect(deprecated, reason = "released names stay")]
 pub use compat::{inspect, read_past};
 pub use export::export;

@@ -24,6 +24,10 @@ pub fn check_start(
     let Err(refusal) = apache_data::check([data_dir, log_dir]) else {
         return Ok(());
     };
+    let files = ApacheFiles::beside(data_dir, log_dir);
+    if let Err(backup) = files.refuse_backup() {
+        return Err(StartRefusal(backup.to_string()));
+    }
     let directories = match is_same_directory(data_dir, log_dir) {
         true => vec![data_dir],
         false => vec![data_dir, log_dir],
@@ -39,7 +43,7 @@ pub fn check_start(
             "{refusal}; stop all Apache servers, and import only the voter with the highest zxid, which this message \
              shows on each server (here: {}). On that server, run `{command}`. On the others, run `{rename}`. Then \
              start all servers. If the ensemble already runs Vivarium, run only the second command",
-            last_zxid(&ApacheFiles::beside(data_dir, log_dir))
+            last_zxid(&files)
         ),
         Refusal::NotImported(_) => {
             format!("{refusal}; stop Apache, run `{command}`, and start this server again")

@@ -4,7 +4,7 @@ use crate::admin_port::{request, split_server};
 use crate::arguments::{RestoreArguments, RestoreOptions};
 use crate::error::{BackupError, file_error, no_answer};
 use crate::output::{Progress, print};
-use apache_convert::{NO_BACKUP, may_be_backup};
+use apache_convert::{NO_BACKUP, is_vivarium_backup, may_be_backup};
 use serde_json::{Deserializer, Value, json};
 use std::fs::File;
 use std::io::{self, BufReader, IsTerminal, Read, Write};
@@ -33,12 +33,12 @@ pub fn run_restore(
     let path = &arguments.file;
     let is_interactive = io::stdin().is_terminal() && io::stderr().is_terminal();
     let result = if path == Path::new("-") {
-        let mut backup = check_beginning(io::stdin().lock(), path)?;
+        let mut backup = check_beginning(io::stdin().lock(), path, log)?;
         command.send(&mut backup, None, options.dry_run)?
     } else {
         let file = File::open(path).map_err(file_error("read", path))?;
         let length = file.metadata().ok().map(|metadata| metadata.len());
-        let mut file = check_beginning(file, path)?;
+        let mut file = check_beginning(file, path, log)?;
         if is_interactive && !options.yes && !options.dry_run {
             // The file may be a pipe, and both uploads must have the same contents.
             let mut backup = Vec::new();
@@ -73,8 +73,12 @@ pub fn run_restore(
 }
 
 /// Refuses a large file that is no backup before it is uploaded or held in memory. Returns a reader
-/// of the whole file. The server judges a small one.
-fn check_beginning<R: Read>(mut file: R, path: &Path) -> Result<impl Read + use<R>, BackupError> {
+/// of the whole file. The server judges a small one. Warns of a snapshot of Apache's.
+fn check_beginning<R: Read>(
+    mut file: R,
+    path: &Path,
+    log: Log,
+) -> Result<impl Read + use<R>, BackupError> {
     let mut beginning = Vec::new();
     let read = (&mut file)
         .take(BEGINNING_BYTES)
@@ -83,6 +87,14 @@ fn check_beginning<R: Read>(mut file: R, path: &Path) -> Result<impl Read + use<
     if length as u64 == BEGINNING_BYTES && !may_be_backup(&beginning) {
         let why = io::Error::other(format!("nothing was changed: {NO_BACKUP}"));
         return Err(file_error("restore", path)(why));
+    }
+    // The file does not say at which zxid the snapshot began, so any of them may be inconsistent.
+    if may_be_backup(&beginning) && !is_vivarium_backup(&beginning[..]) {
+        log.warn(
+            "this is an Apache ZooKeeper snapshot; if clients wrote while Apache took it, it may hold part of a \
+             multi, or a write without an earlier one; for a consistent backup, run `vivarium import` on a stopped \
+             server's snapshots and logs, and `vivarium backup --from` on the result",
+        );
     }
     Ok(io::Cursor::new(beginning).chain(file))
 }
@@ -244,10 +256,11 @@ mod tests {
 
     #[test]
     fn an_endless_file_is_refused_at_its_first_bytes_and_a_backup_passes_unchanged() {
-        let refused = check_beginning(io::repeat(b'x'), Path::new("-")).err();
+        let log = Log::new(vivarium_log::Level::Error);
+        let refused = check_beginning(io::repeat(b'x'), Path::new("-"), log).err();
         assert!(refused.unwrap().to_string().contains(NO_BACKUP));
         let (backup, mut passed) = (b"VIVSNAP".repeat(100_000), Vec::new());
-        let mut file = check_beginning(&backup[..], Path::new("-")).unwrap();
+        let mut file = check_beginning(&backup[..], Path::new("-"), log).unwrap();
         file.read_to_end(&mut passed).unwrap();
         assert!(passed == backup);
     }

@@ -208,6 +208,7 @@ fn an_import_detects_a_missing_log_dir() {
     let refused = || {
         let error = expect_exit(2, &import);
         assert!(error.contains("--log-dir") && !new.exists(), "{error}");
+        assert!(error.contains("missing or ends before"), "{error}");
     };
     refused();
     // A log from before the server had a dataLogDir.
@@ -354,14 +355,86 @@ fn an_unreadable_log_leaves_the_last_zxid_unknown() {
 fn a_lone_snapshot_becomes_a_backup_by_the_advised_steps() {
     let home = TestDir::new();
     let [old, new, file] = ["old", "new", "file"].map(|name| home.path().join(name));
-    fs::write(&file, include_bytes!("data/apache-snapshot.3")).unwrap();
-    let shown = run(&["inspect", text(&file)]).1;
-    let zxid = shown.rsplit_once("last zxid 0x").unwrap().1.trim();
     fs::create_dir(&old).unwrap();
-    fs::rename(&file, old.join(format!("snapshot.{zxid}"))).unwrap();
+    fs::write(
+        old.join("snapshot.0"),
+        include_bytes!("data/apache-snapshot.3"),
+    )
+    .unwrap();
     expect_exit(0, &["import", text(&old), "--to", text(&new)]);
     expect_exit(0, &["backup", "--from", text(&new), text(&file)]);
     assert!(run(&["inspect", text(&file)]).1.contains("/a"));
+}
+
+/// A snapshot that ends at zxid `last`, and whose newest znode is from zxid `changed`, as Apache
+/// 3.9, 3.6 and 3.5 write it.
+fn snapshot_formats(changed: u64, last: u64) -> [Vec<u8>; 3] {
+    const ZXID_SECTION: usize = 21;
+    const DIGEST_SECTION: usize = 33;
+    const CONFIG_VERSION: u64 = 0x9_0000_0004;
+    let mut snapshot = SnapshotWriter::new(std::iter::empty(), std::iter::empty::<(i64, &[Acl])>());
+    for (path, zxid) in [
+        ("/", changed),
+        ("/app", 0),
+        ("/zookeeper", 0),
+        ("/zookeeper/config", CONFIG_VERSION),
+    ] {
+        let stat = StoredStat {
+            mzxid: Zxid(zxid),
+            ..StoredStat::default()
+        };
+        snapshot.node(path, Some(b""), OPEN_ACCESS, &stat);
+    }
+    let file = snapshot.finish(Zxid(last), 1);
+    [0, ZXID_SECTION, ZXID_SECTION + DIGEST_SECTION].map(|cut| file[..file.len() - cut].to_vec())
+}
+
+#[test]
+fn an_import_warns_only_if_the_log_ends_before_the_snapshot() {
+    // The log ends at 0x67.
+    for (changed, last, reached) in [
+        (0x67, 0x67, [0x67; 3]),
+        (0x67, 0x1_0000_0000, [0x67; 3]),
+        (0x68, 0x69, [0x69, 0x69, 0x68]),
+    ] {
+        for (file, reached) in snapshot_formats(changed, last).into_iter().zip(reached) {
+            let home = TestDir::new();
+            let (old, new) = (apache_data(&home), home.data());
+            fs::write(old.join("version-2/snapshot.64"), file).unwrap();
+            let said = expect_exit(0, &["import", text(&old), "--to", text(&new)]);
+            assert_eq!(said.contains("part of a multi"), reached > 0x67, "{said}");
+            // The sixth znode is created at 0x66, between the snapshot's name and its end.
+            let result = format!("6 nodes and 0 sessions up to zxid {reached:#x} ");
+            assert!(said.contains(&result), "{said}");
+        }
+    }
+}
+
+#[test]
+fn a_snapshot_named_zero_is_imported_unless_it_has_no_write() {
+    let import = |code, file: &[u8]| {
+        let home = TestDir::new();
+        fs::write(home.path().join("snapshot.0"), file).unwrap();
+        expect_exit(
+            code,
+            &["import", text(home.path()), "--to", text(&home.data())],
+        )
+    };
+    let written = snapshot_formats(0x2_0000_0005, 0x3_0000_0000);
+    for (file, last) in written
+        .iter()
+        .zip(["0x300000000", "0x300000000", "0x200000005"])
+    {
+        let said = import(0, file);
+        assert!(said.contains(&format!("up to zxid {last}")), "{said}");
+        assert!(
+            said.contains("part of a multi") && !said.contains("digest"),
+            "{said}"
+        );
+    }
+    for file in [snapshot_formats(0, 0), snapshot_formats(0, 0x1_0000_0000)].concat() {
+        assert!(import(2, &file).contains("holds no transactions"));
+    }
 }
 
 #[test]

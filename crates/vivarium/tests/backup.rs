@@ -464,10 +464,33 @@ fn a_snapshot_of_apaches_is_a_backup_too() {
     fs::write(&file, include_bytes!("data/apache-snapshot.3")).unwrap();
     let (code, output) = server.run_admin("restore", &[&text(&file)]);
     assert_eq!(code, Some(0), "{output}");
+    assert!(output.contains("part of a multi"), "{output}");
     assert_eq!(server.shell(&["get", "/a"]), "one\n");
     // The only child was ephemeral, so it is skipped.
     assert_eq!(server.shell(&["ls", "/a"]), "[]\n");
     server.server.stop();
+}
+
+#[test]
+fn a_backup_in_the_place_of_an_apache_snapshot_is_restored_as_advised() {
+    let (old, home) = (TestDir::new(), TestDir::new());
+    let place = home.data().join("version-2/snapshot.0");
+    fs::create_dir_all(place.parent().unwrap()).unwrap();
+    let source = AdminServer::start(&old);
+    source.shell(&["create", "/a", "kept"]);
+    assert_eq!(source.run_admin("backup", &[&text(&place)]).0, Some(0));
+    for (command, expected) in [("serve", 3), ("import", 2)] {
+        let (code, _, error) = run(&[command, &home.standalone("")]);
+        assert_eq!(code, Some(expected), "{error}");
+        assert!(error.contains("snapshot.0 is a Vivarium backup"), "{error}");
+        assert!(error.contains("`vivarium restore "), "{error}");
+    }
+    let file = home.path().join("backup.viv");
+    fs::rename(place, &file).unwrap();
+    let target = AdminServer::start(&home);
+    let (code, output) = target.run_admin("restore", &[&text(&file)]);
+    assert!(code == Some(0) && !output.contains("multi"), "{output}");
+    assert_eq!(target.shell(&["get", "/a"]), "kept\n");
 }
 
 #[test]
