@@ -7,6 +7,9 @@ use shell_std::{DataDirectories, DirectoryError, DiskError, FileDisk, ServerId, 
 use vivarium_log::Log;
 use wal::{RefoundError, Wal};
 
+/// A restore skips fewer epochs than `refound`, and cannot tell that one came after its backup.
+const TAKE_A_BACKUP: &str = "take a new backup once the ensemble serves: restoring an earlier one on empty servers would make zxids go back";
+
 /// Prepares the data of a stopped server.
 ///
 /// # Errors
@@ -31,6 +34,7 @@ pub fn refound(arguments: &RefoundArguments, log: Log) -> Result<(), ServeError>
          safe place; then start all servers; the ensemble serves clients as soon as every server runs",
         others.join(", ")
     ));
+    log.warn(TAKE_A_BACKUP);
     Ok(())
 }
 
@@ -45,6 +49,7 @@ pub fn refound_with_losses(arguments: &RefoundArguments, log: Log) -> Result<(),
          other listed server with empty data directories; then check the tree, and restore a backup if writes are \
          missing; `replaced-*` files are kept, and docs/backup.md says how to read them",
     );
+    log.warn(TAKE_A_BACKUP);
     Ok(())
 }
 

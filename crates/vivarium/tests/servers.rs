@@ -242,6 +242,7 @@ fn refound_turns_a_standalone_server_into_an_ensemble() {
     fs::write(&files[0], voter).unwrap();
     let stderr = expect_exit(0, &["refound", &files[0]]);
     assert!(stderr.contains("on the servers 2, 3"), "{stderr}");
+    assert!(stderr.contains("take a new backup"), "{stderr}");
     let error = expect_exit(10, &["refound", &files[1]]);
     assert!(error.contains("data is missing"), "{error}");
     let mut servers = files.each_ref().map(|file| Process::serve(file));
@@ -269,7 +270,8 @@ fn a_sole_voter_without_its_history_goes_on_with_the_command_that_it_names() {
 
     let error = expect_exit(10, &["serve", &file]);
     assert!(error.contains("refound --accept-data-loss"), "{error}");
-    expect_exit(0, &["refound", "--accept-data-loss", &file]);
+    let stderr = expect_exit(0, &["refound", "--accept-data-loss", &file]);
+    assert!(stderr.contains("take a new backup"), "{stderr}");
     let mut server = Process::serve(&file);
     assert_eq!(shell_ok(&server.address(), &["get", "/a"]), "1\n");
     server.stop();
