@@ -6,7 +6,7 @@ use crate::asn1::{DerReader, MALFORMED, SEQUENCE, encode};
 use crate::certificate::{
     ADDRESS, ALTERNATIVE_NAMES, Certificate, DIRECTORY, DNS, EMAIL, NAME_CONSTRAINTS, URI,
 };
-use crate::subject::{canonical, values_of};
+use crate::subject::{canonical, comparable, values_of};
 use der::asn1::ObjectIdentifier;
 
 /// The `NameConstraints` of a CA, reduced to host names and addresses; `None` if nothing remains.
@@ -39,7 +39,12 @@ pub(crate) fn are_satisfied(path: &[&Certificate<'_>]) -> Result<bool, &'static 
             if at > 0 && certificate.is_self_issued() {
                 continue;
             }
-            let emails = values_of(certificate.subject, EMAIL_ADDRESS);
+            // A subject that cannot be parsed could hide an excluded name, an email address or a
+            // host, so it satisfies no constraint of any form.
+            let Some(subject) = comparable(certificate.subject) else {
+                return Ok(false);
+            };
+            let emails = values_of(&subject, EMAIL_ADDRESS);
             let mut names = certificate.members(ALTERNATIVE_NAMES)?;
             if names.is_empty() {
                 names.extend(emails.iter().map(|email| (EMAIL, email.as_bytes())));
@@ -78,7 +83,9 @@ fn is_allowed((form, name): Name<'_>, permitted: &[Name<'_>], excluded: &[Name<'
 
 fn is_within(form: u8, name: &[u8], base: &[u8]) -> Option<bool> {
     if form == DIRECTORY {
-        return Some(canonical(name).starts_with(&canonical(base)));
+        let name = canonical(&comparable(name)?);
+        // A name that can be parsed does not begin with one that cannot.
+        return Some(comparable(base).is_some_and(|base| name.starts_with(&canonical(&base))));
     }
     let lower = |text| str::from_utf8(text).ok().map(str::to_ascii_lowercase);
     let (name, base) = (lower(name)?, lower(base)?);

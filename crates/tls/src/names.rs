@@ -19,11 +19,16 @@ impl HostNames {
     /// The DNS names and IP addresses among the alternative names, or the common name if there are
     /// none.
     pub(crate) fn of(certificate: &Certificate<'_>) -> HostNames {
+        HostNames::with_subject(certificate, certificate.subject)
+    }
+
+    /// Like [`HostNames::of`], but takes the common name from `subject`.
+    pub(crate) fn with_subject(certificate: &Certificate<'_>, subject: &[u8]) -> HostNames {
         let Ok(mut names) = HostNames::alternative(certificate) else {
             return HostNames::default();
         };
         if names.is_empty()
-            && let Some(common) = values_of(certificate.subject, COMMON_NAME).pop()
+            && let Some(common) = values_of(subject, COMMON_NAME).pop()
         {
             let is_of_host = |char: char| char.is_ascii_alphanumeric() || "-._*".contains(char);
             if let Ok(address) = common.parse() {

@@ -3,7 +3,8 @@
 //! webpki enforces the profile of the Web PKI, and company CAs do not follow it: they issue version
 //! 1 leaves, leaves with `CA:TRUE`, critical policies and PSS signatures with any salt. So webpki
 //! gets a *normalised* copy of each certificate, which has only what path validation needs. It
-//! builds the path, and checks dates and constraints on host names.
+//! builds the path, and checks dates and constraints on host names. Every certificate is copied, so
+//! webpki's other checks, and its list of distrusted CA keys, never apply.
 //!
 //! The issuer did not sign the copy. Its signature field therefore holds the whole original, and
 //! [`OriginalSignature`] verifies that. This is sound because a copy is a function of its original,
@@ -17,7 +18,7 @@ use crate::certificate::{
 use crate::names::HostNames;
 use crate::refusal::Rejection;
 use crate::signature::{Algorithm, PublicKey};
-use crate::subject::canonical;
+use crate::subject::{canonical, comparable};
 use crate::{constraints, policy};
 use der::{DateTime, Encode};
 use rustls::pki_types::{
@@ -130,9 +131,10 @@ fn normalise(
     let mut names = HostNames::alternative(original)?;
     match role {
         Role::Leaf { checks_host } => {
-            // A common name must not be a way around a name constraint. As in OpenSSL, a name such
-            // as `app` is otherwise not taken for a host.
-            let all = HostNames::of(original);
+            // A common name that stands for a host must not be a way around a host constraint. As
+            // in OpenSSL, a name such as `app` is otherwise not taken for a host.
+            let subject = comparable(original.subject).unwrap_or_default();
+            let all = HostNames::with_subject(original, &subject);
             if checks_host || all.is_qualified() {
                 names = all;
             }
@@ -186,7 +188,8 @@ fn has_allowed_length(path: &[&Certificate<'_>]) -> bool {
     })
 }
 
-/// Whether every critical extension is either enforced or restricts nothing.
+/// Whether every critical extension is a known one. Not all of them are enforced: a leaf's key
+/// usage, a CA's extended key usage, policy qualifiers and distribution points are ignored.
 fn understands_extensions(certificate: &Certificate<'_>) -> bool {
     let mut critical = certificate
         .extensions
@@ -242,7 +245,7 @@ fn rejection(error: &webpki::Error) -> Rejection {
             "its signature, or one in its chain, was not made by the trusted CA of that name"
         }
         Error::NameConstraintViolation => {
-            "it has a name that the name constraints of its CA forbid"
+            "it has a name that the name constraints of its CA forbid, or that cannot be compared with them"
         }
         Error::UnknownRevocationStatus => {
             "a CA in its chain requires a certificate policy that it lacks"

@@ -5,7 +5,7 @@
 //!
 //! Source: RFC 5280 §5.
 
-use crate::asn1::{DerReader, GENERALIZED_TIME, INTEGER, SEQUENCE, UTC_TIME};
+use crate::asn1::{DerReader, GENERALIZED_TIME, INTEGER, OID, SEQUENCE, UTC_TIME};
 use crate::certificate::{Certificate, DIRECTORY, extensions};
 use crate::files::as_utf8;
 use crate::pem;
@@ -17,9 +17,22 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) struct Revoked(BTreeMap<Vec<u8>, BTreeSet<Vec<u8>>>);
 
 impl Revoked {
-    /// Parses a file with one or more lists, as PEM or DER.
+    /// Parses a file with one or more lists, either all as PEM or all as DER.
     pub(crate) fn parse(file: Vec<u8>) -> Result<Revoked, &'static str> {
+        // Without its zero bytes, a PEM label looks the same in UTF-16 as in UTF-8.
+        let labels = count_labels(&Vec::from_iter(file.iter().copied().filter(|it| *it != 0)));
+        // The PEM reader skips all but its blocks. It would drop a list in any other form, and the
+        // certificates on that list would be accepted.
+        if labels > 0 && has_der(&file) {
+            return Err("it mixes DER and PEM; convert each DER list with \
+                        `openssl crl -inform DER -in LIST`, and join the results");
+        }
         let file = as_utf8(file);
+        if count_labels(&file) < labels {
+            return Err(
+                "it has lists in an unexpected text encoding; save each as UTF-8, and join them again",
+            );
+        }
         let mut lists = Vec::new();
         for block in pem::blocks(&String::from_utf8_lossy(&file), "CRL") {
             lists.extend(block.decode()?);
@@ -69,6 +82,18 @@ impl Revoked {
             serials.is_some_and(|serials| serials.contains(unpadded(certificate.serial)))
         }
     }
+}
+
+/// Counts the `BEGIN` and `END` lines of PEM lists.
+fn count_labels(file: &[u8]) -> usize {
+    String::from_utf8_lossy(file).matches("CRL-----").count()
+}
+
+/// Looks for the start of an `AlgorithmIdentifier`, which every DER list has. Text has none,
+/// because the tag of an OID is a control character.
+fn has_der(file: &[u8]) -> bool {
+    file.windows(3)
+        .any(|it| matches!(it, [SEQUENCE, 1..0x80, OID]))
 }
 
 /// Not every CA encodes a serial number in the same way in a certificate and in a list.

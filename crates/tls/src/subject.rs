@@ -4,9 +4,9 @@
 //! Source: RFC 2253, and `X500Principal.getName()` where the two differ: `=` and `#` are escaped
 //! wherever they stand.
 
-use crate::asn1::{OCTET_STRING, OID, SEQUENCE, encode};
+use crate::asn1::{DerReader, OCTET_STRING, OID, SEQUENCE, encode};
 use crate::certificate::Certificate;
-use der::asn1::ObjectIdentifier;
+use der::asn1::{AnyRef, ObjectIdentifier};
 use der::{Decode, Encode, Tag, Tagged};
 use x509_cert::attr::AttributeTypeAndValue as Attribute;
 use x509_cert::name::Name;
@@ -33,6 +33,40 @@ pub fn subject_of(certificate: &[u8]) -> Option<String> {
     Some(names.join(","))
 }
 
+/// A name as it is compared with name constraints; `None` if it cannot be parsed.
+///
+/// RFC 5280 allows a `UniversalString`, but `x509-cert` cannot read one, so it becomes UTF-8 here.
+pub(crate) fn comparable(name: &[u8]) -> Option<Vec<u8>> {
+    let members = |bytes| DerReader::of(bytes).and_then(DerReader::all).ok();
+    let [(SEQUENCE, parts)] = members(name)?[..] else {
+        return None;
+    };
+    let mut converted = Vec::new();
+    for (tag, part) in members(parts)? {
+        let mut attributes = Vec::new();
+        for (tag, fields) in members(part)? {
+            let kind = DerReader::of(fields).ok()?.raw_tlv().ok()?;
+            let value = universal_as_utf8(&fields[kind.len()..])?;
+            attributes.extend(encode(tag, &[kind, &value]));
+        }
+        converted.extend(encode(tag, &[&attributes]));
+    }
+    Some(encode(SEQUENCE, &[&converted])).filter(|name| parse(name).is_ok())
+}
+
+/// Converts an encoded `UniversalString` to a `UTF8String`, and leaves other values as they are.
+fn universal_as_utf8(value: &[u8]) -> Option<Vec<u8>> {
+    let [UNIVERSAL_STRING, rest @ ..] = value else {
+        return Some(value.to_vec());
+    };
+    // The library refuses the tag itself.
+    let retagged = [&[OCTET_STRING], rest].concat();
+    let units = AnyRef::from_der(&retagged).ok()?.value().chunks(4);
+    let chars = units.map(|unit| char::from_u32(u32::from_be_bytes(unit.try_into().ok()?)));
+    let text = chars.collect::<Option<String>>()?;
+    Some(encode(UTF8_STRING, &[text.as_bytes()]))
+}
+
 /// The values of one attribute type in a distinguished name, the most specific one last.
 pub(crate) fn values_of(name: &[u8], kind: ObjectIdentifier) -> Vec<String> {
     let name = parse(name).unwrap_or_default();
@@ -44,7 +78,8 @@ pub(crate) fn values_of(name: &[u8], kind: ObjectIdentifier) -> Vec<String> {
 }
 
 /// An encoding of a distinguished name that ignores case, spacing and string types (RFC 5280 §7.1).
-/// A name is in the subtree of another if its encoding starts with the other's.
+/// A name is in the subtree of another if its encoding starts with the other's. A name that cannot
+/// be parsed keeps its bytes, so check it with [`comparable`] before testing for a subtree.
 pub(crate) fn canonical(name: &[u8]) -> Vec<u8> {
     let Ok(parsed) = parse(name) else {
         return name.to_vec();
@@ -121,6 +156,9 @@ fn escape(text: &str) -> String {
     }
     escaped
 }
+
+const UTF8_STRING: u8 = 0x0c;
+const UNIVERSAL_STRING: u8 = 0x1c;
 
 const KEYWORDS: [(&str, &str); 9] = [
     ("2.5.4.3", "CN"),

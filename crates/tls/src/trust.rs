@@ -67,8 +67,8 @@ impl PeerVerifier {
         let (mut anchors, mut subjects) = (Anchors::default(), Vec::new());
         for certificate in trusted.iter().flat_map(|der| Certificate::parse(der)) {
             subjects.push(certificate.subject.to_vec().into());
-            // A trusted non-CA certificate must not be an anchor: its owner could then issue itself
-            // any name.
+            // The owner of an anchor can issue itself any name, so a version 3 certificate must be a
+            // CA to become one. Version 1 cannot say what it is, and always does, as in Java.
             if certificate.is_ca(true) && !revoked.contains(&certificate) {
                 anchors.add(&certificate);
             }
@@ -119,8 +119,8 @@ impl PeerVerifier {
         }
     }
 
-    /// Like Java, skips the key usage check for a directly trusted certificate, unless it claims to
-    /// be a quorum peer.
+    /// Like Java, skips the extended key usage check for a directly trusted certificate, unless it
+    /// claims to be a quorum peer.
     pub(crate) fn allows_usage(&self, leaf: &Certificate<'_>) -> bool {
         match (self.trusts_directly(leaf), self.policy.purpose) {
             (true, Purpose::QuorumPeer) => leaf.allows(Purpose::Server),

@@ -2,6 +2,8 @@
 //! a reload, and after an earlier connection.
 
 mod support;
+#[path = "certificates/unreadable.rs"]
+mod unreadable;
 
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, CustomExtension, DnType,
