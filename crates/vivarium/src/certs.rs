@@ -55,15 +55,7 @@ pub fn certs(arguments: &CertsArguments) -> Result<(), CertsError> {
     let servers: Vec<Vec<&str>> = servers
         .map(|it| it.split(',').map(str::trim).collect())
         .collect();
-    // A client's certificate must not replace a server's, and neither may replace the authority's.
-    let mut taken = vec!["authority"];
-    let of_servers: Vec<&str> = servers.iter().map(|names| names[0]).collect();
-    for names in [of_servers, clients.iter().map(String::as_str).collect()] {
-        if let Some(name) = names.iter().find(|name| taken.contains(name)) {
-            return Err(CertsError::NameTaken((*name).to_owned()));
-        }
-        taken.extend(names);
-    }
+    check_names(&arguments.directory, &servers, clients)?;
     let authority = Authority::open(&arguments.directory)?;
     let mut made = Vec::new();
     for names in &servers {
@@ -79,6 +71,70 @@ pub fn certs(arguments: &CertsArguments) -> Result<(), CertsError> {
     // The certificates exist even if this cannot be printed.
     let _ = io::stdout().write_all(text.as_bytes());
     Ok(())
+}
+
+/// Runs before the first write, so that a refusal does not leave some certificates renewed.
+fn check_names(
+    directory: &Path,
+    servers: &[Vec<&str>],
+    clients: &[String],
+) -> Result<(), CertsError> {
+    // Each certificate's file, common name and hosts.
+    let mut planned = Vec::new();
+    for names in servers {
+        check_hosts(names)?;
+        planned.push((server_file(names[0]), names[0], names.as_slice()));
+    }
+    for name in clients {
+        planned.push((client_file(name), name.as_str(), &[]));
+    }
+    for own @ (file, name, _) in &planned {
+        // Asking for the same certificate twice loses nothing.
+        let is_shared = planned.iter().any(|other| other.0 == *file && other != own);
+        if is_shared || file == AUTHORITY_FILE {
+            return Err(CertsError::NameTaken((*name).to_owned()));
+        }
+        let path = directory.join(file);
+        for path in [temporary(&path), path] {
+            check_file(&path).map_err(|source| CertsError::File { path, source })?;
+        }
+    }
+    Ok(())
+}
+
+fn check_hosts(names: &[&str]) -> Result<(), CertsError> {
+    for name in names {
+        let is_valid = |char: char| char.is_ascii_alphanumeric() || "-._:*".contains(char);
+        if name.is_empty() || !name.chars().all(is_valid) {
+            return Err(CertsError::Name((*name).to_owned()));
+        }
+    }
+    Ok(())
+}
+
+fn check_file(path: &Path) -> io::Result<()> {
+    let why = if zoo_cfg::dynamic_config::is_special(path) {
+        "it is not a regular file; remove it, or choose another directory"
+    } else if path.file_name().is_some_and(|it| it.len() > FILE_NAME_MAX) {
+        "the file name is too long; choose a shorter name"
+    } else {
+        return Ok(());
+    };
+    Err(io::Error::other(why))
+}
+
+fn server_file(name: &str) -> String {
+    name.replace('*', "any") + ".pem"
+}
+
+fn client_file(name: &str) -> String {
+    name.replace('/', "-") + ".pem"
+}
+
+fn temporary(path: &Path) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(".new");
+    name.into()
 }
 
 fn next_steps(made: &[PathBuf], server: &Path, client: &Path, authority: &Path) -> String {
@@ -156,7 +212,7 @@ impl Authority {
 
     /// The certificate of the authority, for trust stores.
     pub fn certificate_path(&self) -> PathBuf {
-        self.directory.join("authority.pem")
+        self.directory.join(AUTHORITY_FILE)
     }
 
     /// A certificate for a server with these names and addresses, in one file with its key.
@@ -164,12 +220,7 @@ impl Authority {
     /// # Errors
     /// For an invalid name, and when the file cannot be written.
     pub fn issue(&self, names: &[&str], days: u32) -> Result<PathBuf, CertsError> {
-        for name in names {
-            let is_valid = |char: char| char.is_ascii_alphanumeric() || "-._:*".contains(char);
-            if name.is_empty() || !name.chars().all(is_valid) {
-                return Err(CertsError::Name((*name).to_owned()));
-            }
-        }
+        check_hosts(names)?;
         let alternatives: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
         let own = alternatives[0].clone();
         let alternatives = CertificateParams::new(alternatives);
@@ -181,7 +232,7 @@ impl Authority {
             ExtendedKeyUsagePurpose::ServerAuth,
             ExtendedKeyUsagePurpose::ClientAuth,
         ];
-        self.sign(params, &own.replace('*', "any"))
+        self.sign(params, &server_file(&own))
     }
 
     /// A certificate for a client, whose identity in ACLs is `x509:CN=NAME`. It lacks the usage
@@ -192,17 +243,17 @@ impl Authority {
     pub fn issue_to_client(&self, name: &str, days: u32) -> Result<PathBuf, CertsError> {
         let mut params = params(name, days);
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-        self.sign(params, &name.replace('/', "-"))
+        self.sign(params, &client_file(name))
     }
 
-    fn sign(&self, mut params: CertificateParams, name: &str) -> Result<PathBuf, CertsError> {
+    fn sign(&self, mut params: CertificateParams, file: &str) -> Result<PathBuf, CertsError> {
         params.use_authority_key_identifier_extension = true;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         let key = new_key();
         let issuer = Issuer::from_params(&self.params, &self.key);
         let certificate = params.signed_by(&key, &issuer);
         let certificate = certificate.expect("its names were checked");
-        let path = self.directory.join(format!("{name}.pem"));
+        let path = self.directory.join(file);
         let text = key.serialize_pem() + &certificate.pem();
         match write_secret(&path, &text) {
             Ok(()) => Ok(path),
@@ -231,12 +282,8 @@ fn params(name: &str, days: u32) -> CertificateParams {
 
 /// Replaces a file by a rename: a running server never reads half a certificate.
 fn write_secret(path: &Path, text: &str) -> io::Result<()> {
-    let mut new = path.as_os_str().to_owned();
-    new.push(".new");
-    if zoo_cfg::dynamic_config::is_special(path) {
-        let why = "it is not a regular file; remove it, or choose another directory";
-        return Err(io::Error::other(why));
-    }
+    check_file(path)?;
+    let new = temporary(path);
     let mut options = OpenOptions::new();
     let options = options.write(true).create(true).truncate(true).mode(0o600);
     options.open(&new)?.write_all(text.as_bytes())?;
@@ -244,3 +291,6 @@ fn write_secret(path: &Path, text: &str) -> io::Result<()> {
 }
 
 const AUTHORITY_DAYS: u32 = 3_650;
+const AUTHORITY_FILE: &str = "authority.pem";
+/// The limit of common file systems, in bytes.
+const FILE_NAME_MAX: usize = 255;

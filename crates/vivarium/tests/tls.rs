@@ -261,6 +261,30 @@ async fn stalled_and_malformed_handshakes_do_not_affect_other_clients() {
 }
 
 #[test]
+fn certs_changes_no_file_if_it_refuses_a_name() {
+    let home = TestDir::new();
+    let folder = home.path().display().to_string();
+    assert_eq!(run(&["certs", &folder, "zk1", "zk1"]).0, Some(0));
+    std::os::unix::fs::symlink("elsewhere", home.path().join("link.pem")).unwrap();
+    fs::create_dir(home.path().join("blocked.pem.new")).unwrap();
+    let first = || fs::read(home.path().join("zk1.pem")).unwrap();
+    let before = first();
+    for (names, why) in [
+        (&["link"][..], "not a regular file"),
+        (&["--client", "link"], "not a regular file"),
+        (&["blocked"], "not a regular file"),
+        (&["zk2,no host"], "not a valid host name"),
+        (&["--client", &"x".repeat(250)], "too long"),
+        (&["*.test", "--client", "any.test"], "used twice"),
+        (&["zk1,10.0.0.1"], "used twice"),
+    ] {
+        let (code, _, error) = run(&[&["certs", &folder, "zk1"], names].concat());
+        assert!(code != Some(0) && error.contains(why), "{names:?}: {error}");
+        assert_eq!(first(), before, "{names:?}");
+    }
+}
+
+#[test]
 fn certs_never_writes_one_certificate_over_another() {
     let home = TestDir::new();
     let folder = home.path().join("certs").display().to_string();
