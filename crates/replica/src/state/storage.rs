@@ -9,11 +9,13 @@ use crate::api::Config;
 use crate::io::Output;
 use crate::notice::Notice;
 use crate::report::{StateCounts, whole_ms};
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
-use wal::{Directory, Disk, FreeSpace, Recovered, RecoveryError, TaskId, VectoredTask, WalConfig};
+use wal::{
+    Directory, Disk, Finding, FreeSpace, Recovered, RecoveryError, TaskId, VectoredTask, WalConfig,
+};
 use watch::WatchTable;
 use zab_core::Role;
 use zab_core::io::Output as ZabOutput;
@@ -87,7 +89,10 @@ impl State {
             migration: Migration::No,
             digests: VecDeque::new(),
             events: VecDeque::new(),
-            counts: StateCounts::default(),
+            counts: StateCounts {
+                corrupt_files: count_corrupt_files(&recovered.findings),
+                ..StateCounts::default()
+            },
             applied_records: None,
             misapplies: None,
             partial_after: None,
@@ -290,6 +295,24 @@ impl State {
     pub(super) fn emit(&mut self, output: Output) {
         self.effects.push_back(Effect::Output(output));
     }
+}
+
+/// Counts the snapshots and log segments that recovery found corrupt. Recovery may remove them, so
+/// the scrub would never report them.
+fn count_corrupt_files(findings: &[Finding]) -> u64 {
+    let files = findings.iter().filter_map(|finding| match finding {
+        Finding::Damage { file, .. }
+        | Finding::DamageBelowBase { file, .. }
+        | Finding::SnapshotInvalid { file, .. } => Some(file),
+        // This is how recovery reports an older snapshot of the wrong length.
+        Finding::Missing { file } => file.name.starts_with("snapshot.").then_some(file),
+        // A power cut causes these on a healthy disk.
+        Finding::TornTail { .. } | Finding::CopyRepaired { .. } | Finding::StrayRemoved { .. } => {
+            None
+        }
+        Finding::PromiseLost | Finding::ManifestLost => None,
+    });
+    files.collect::<BTreeSet<_>>().len() as u64
 }
 
 fn initial_state(config: &TreeConfig, root_age: i32) -> Replicated {

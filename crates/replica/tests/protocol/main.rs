@@ -5,6 +5,7 @@ mod audit;
 mod authentication;
 mod bootstrap;
 mod check_order;
+mod corrupt_files;
 mod digests;
 mod durability;
 mod ensemble;

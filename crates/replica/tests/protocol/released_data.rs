@@ -20,7 +20,7 @@ const FILES: [(&str, usize); 9] = [
     ("snapshot.000000010000004c-befdd8d58f03c2c9", 3_411),
 ];
 
-fn released() -> MemoryDisk {
+pub(crate) fn released() -> MemoryDisk {
     let kept = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data-0.1.0");
     let file = |(name, length): (&str, usize)| {
         let is_data = name == "log-identity" || name.starts_with("snapshot.");

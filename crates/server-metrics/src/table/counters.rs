@@ -20,7 +20,7 @@ pub(super) fn counters(report: &Report, server: &Server<'_>) -> Vec<Metric> {
         counter("learner_proposal_received_count", "transactions", "Proposals received.", state.proposals_received),
         counter("learner_commit_received_count", "transactions", "Transactions applied as a learner.", state.committed_as_follower),
         counter("digest_mismatches_count", "comparisons", "Comparisons in which the servers' tree digests differed.", state.digest_mismatches),
-        counter("corrupt_files_count", "files", "Snapshots and log segments that the scrub found corrupt.", state.corrupt_files),
+        counter("corrupt_files_count", "files", "Snapshots and log segments that a start or the scrub found corrupt.", state.corrupt_files),
         gauge("undo_reach_seconds", "seconds", "How far back the log reaches, at least.", report.undo_since.map_or(0, |at| server.now.since(at).as_secs())),
         counter("revalidate_count", "sessions", "Sessions revalidated as leader.", leader.sessions_judged),
         counter("response_bytes", "bytes", "Size of all replies and watch events.", order.response_bytes),
