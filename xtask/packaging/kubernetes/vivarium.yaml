@@ -5,6 +5,7 @@
 #   docker build -f xtask/packaging/container/Dockerfile -t localhost/vivarium:0.1.10 .
 #   kubectl apply -f xtask/packaging/kubernetes/vivarium.yaml
 #
+# Change this only while all pods are ready: a rolling update can stop a second pod while one is down.
 # To scale, change `replicas` and ZOO_SERVERS, apply, and run `kubectl delete pods -l app=vivarium`. See docs/kubernetes.md.
 apiVersion: v1
 kind: Service

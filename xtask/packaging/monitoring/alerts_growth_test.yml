@@ -10,6 +10,11 @@ tests:
       - { series: 'process_resident_memory_bytes{job="vivarium", instance="zk2"}', values: "1000000x1350 1500000x90" }
       - { series: 'uptime{job="vivarium", instance="zk1"}', values: "0+240000x1440" }
       - { series: 'uptime{job="vivarium", instance="zk2"}', values: "0+240000x1440" }
+      - { series: 'vivarium_serving{job="vivarium", instance="zk1"}', values: "1x1440" }
+      - { series: 'vivarium_serving{job="vivarium", instance="zk2"}', values: "1x1440" }
+      # Another program grows too.
+      - { series: 'process_resident_memory_bytes{job="other", instance="web"}', values: "1000000+700x1440" }
+      - { series: 'uptime{job="other", instance="web"}', values: "0+240000x1440" }
     alert_rule_test:
       - eval_time: 95h
         alertname: VivariumDataGrows

@@ -60,6 +60,7 @@ tests:
   - name: a slow disk, many clients and many elections
     interval: 15s
     input_series:
+      - { series: 'vivarium_serving{job="vivarium", instance="zk1"}', values: "1x80" }
       - { series: 'election_time_count{job="vivarium", instance="zk1"}', values: "0+1x80" }
       - { series: 'vivarium_log_sync_seconds_bucket{job="vivarium", instance="zk1", le="0.1"}', values: "0x80" }
       - { series: 'vivarium_log_sync_seconds_bucket{job="vivarium", instance="zk1", le="0.2"}', values: "0+100x80" }
@@ -112,12 +113,13 @@ tests:
       - eval_time: 10m
         alertname: VivariumEnsembleDown
         exp_alerts:
-          - exp_labels: { severity: critical, job: vivarium }
+          - exp_labels: { severity: critical, job: zookeeper }
             exp_annotations: { summary: "no server serves clients: a majority has to run, and the log of a running server says what it waits for" }
 
   - name: three elections, as in a restart of all servers
     interval: 20s
     input_series:
+      - { series: 'vivarium_serving{job="vivarium", instance="zk1"}', values: "1x80" }
       - { series: 'election_time_count{job="vivarium", instance="zk1"}', values: "1x40 2x3 3x3 4x60" }
     alert_rule_test:
       - { eval_time: 20m15s, alertname: VivariumManyElections }
@@ -125,6 +127,7 @@ tests:
   - name: a server that ends every minute, and is started at once
     interval: 15s
     input_series:
+      - { series: 'vivarium_serving{job="vivarium", instance="zk1"}', values: "1x80" }
       - { series: 'up{job="vivarium", instance="zk1"}', values: "0 1 1 1 0 1 1 1 0 1 1 1 0 1 1 1 0 1 1 1" }
       - { series: 'uptime{job="vivarium", instance="zk1"}', values: "stale 9 24 39 stale 9 24 39 stale 9 24 39 stale 9 24 39 stale 9 24 39" }
     alert_rule_test:
@@ -137,6 +140,7 @@ tests:
   - name: as many clients as a server takes with 1024 descriptors
     interval: 15s
     input_series:
+      - { series: 'vivarium_serving{job="vivarium", instance="zk1"}', values: "1x80" }
       - { series: 'open_file_descriptor_count{job="vivarium", instance="zk1"}', values: "855x80" }
       - { series: 'max_file_descriptor_count{job="vivarium", instance="zk1"}', values: "1024x80" }
     alert_rule_test:
@@ -149,6 +153,7 @@ tests:
   - name: a digest mismatch on one server and a corrupt file on another
     interval: 15s
     input_series:
+      - { series: 'vivarium_serving{instance="zk1"}', values: "1x80" }
       - { series: 'digest_mismatches_count{instance="zk1"}', values: "0x20 1x60" }
       - { series: 'digest_mismatches_count{instance="zk2"}', values: "0x80" }
       - { series: 'corrupt_files_count{instance="zk1"}', values: "0x80" }
