@@ -1,6 +1,7 @@
 #!/bin/sh
 # Makes a Debian package of a built program: xtask/packaging/deb/build.sh target/dist/vivarium [DIRECTORY]
 set -eu
+umask 022
 program=$1
 target=${2:-.}
 here=$(cd "$(dirname "$0")/.." && pwd)
@@ -26,7 +27,7 @@ for pair in bash:bash-completion/completions/vivarium zsh:zsh/vendor-completions
     install -D -m 644 "$root/script" "$root/usr/share/${pair#*:}"
     rm "$root/script"
 done
-(umask 022 && "$program" man "$root/usr/share/man/man1")
+"$program" man "$root/usr/share/man/man1"
 gzip -9n "$root"/usr/share/man/man1/*.1
 install -D -m 755 -t "$root/DEBIAN" "$here/deb/preinst" "$here/deb/postinst" "$here/deb/prerm" "$here/deb/postrm"
 echo /etc/vivarium/zoo.cfg >"$root/DEBIAN/conffiles"
@@ -38,7 +39,7 @@ Maintainer: Vivarium <vivarium@localhost>
 Section: net
 Priority: optional
 Installed-Size: $(du -ks "$root/usr" | cut -f 1)
-Depends: libc6 (>= ${libc#GLIBC_}), libgcc-s1, adduser
+Depends: libc6 (>= ${libc#GLIBC_}), libgcc-s1, adduser, init-system-helpers
 Description: ZooKeeper-compatible server in one native binary
  Implements the Apache ZooKeeper client protocol, reads its zoo.cfg, and needs
  no Java. Includes a shell, backup commands and monitoring rules.

@@ -2,6 +2,7 @@
 # Copies the manual and the changelog for the Debian package: documents.sh DIRECTORY
 # The manual lies directly in DIRECTORY. A link to a file that the package lacks becomes its name.
 set -eu
+umask 022
 mkdir -p "$1"
 target=$(cd "$1" && pwd)
 cd "$(dirname "$0")/../../../docs"
@@ -16,7 +17,6 @@ relink() {
         -e "s@\\[([^][]*)\\]\\($root([^)#]*)[^)]*\\)@\\1 (\`\\2\` in the source)@g"
 }
 
-umask 022
 find . -type f | while read -r file; do
     mkdir -p "$target/${file%/*}"
     case $file in

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import base64
 import hashlib
+import re
 import subprocess
 import sys
 import sysconfig
@@ -41,12 +42,12 @@ def build(program: Path, directory: Path) -> Path:
     """Writes the wheel, and returns its path."""
     said = subprocess.run([program, "version"], capture_output=True, check=True, text=True)
     version = said.stdout.split()[1]
-    platform = sysconfig.get_platform().replace("-", "_").replace(".", "_")
-    tag = f"py3-none-{platform}"
+    binary = program.read_bytes()
+    tag = f"py3-none-{platform_tag(binary)}"
     about = f"vivarium_server-{version}.dist-info"
     sources = sorted((HERE / "vivarium_server").glob("*.py")) + [HERE / "vivarium_server/py.typed"]
     files = {f"vivarium_server/{source.name}": source.read_bytes() for source in sources}
-    files["vivarium_server/vivarium"] = program.read_bytes()
+    files["vivarium_server/vivarium"] = binary
     files[f"{about}/METADATA"] = METADATA.format(version=version).encode()
     files[f"{about}/WHEEL"] = WHEEL.format(tag=tag).encode()
     files[f"{about}/entry_points.txt"] = ENTRY_POINTS.encode()
@@ -62,6 +63,16 @@ def build(program: Path, directory: Path) -> Path:
             entry.external_attr = (0o100755 if is_program else 0o100644) << 16
             archive.writestr(entry, data, ZIP_DEFLATED)
     return wheel
+
+
+def platform_tag(binary: bytes) -> str:
+    """Names the glibc that the program needs, if any, so that pip refuses a system without it."""
+    platform = sysconfig.get_platform().replace("-", "_").replace(".", "_")
+    versions = re.findall(rb"GLIBC_(\d+)\.(\d+)", binary)
+    if not versions:
+        return platform
+    major, minor = max((int(major), int(minor)) for major, minor in versions)
+    return platform.replace("linux", f"manylinux_{major}_{minor}")
 
 
 def digest(data: bytes) -> str:
