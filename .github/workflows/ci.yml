@@ -6,6 +6,8 @@ on:
   pull_request:
   schedule:
     - cron: "17 2 * * *"
+  # Starts the nightly jobs by hand.
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -16,7 +18,7 @@ concurrency:
 
 jobs:
   test:
-    if: github.event_name != 'schedule'
+    if: github.event_name == 'push' || github.event_name == 'pull_request'
     strategy:
       fail-fast: false
       matrix:
@@ -32,7 +34,7 @@ jobs:
       - run: .ci/run
 
   docs:
-    if: github.event_name != 'schedule'
+    if: github.event_name == 'push' || github.event_name == 'pull_request'
     runs-on: ubuntu-latest
     timeout-minutes: 20
     steps:
@@ -44,7 +46,7 @@ jobs:
           RUSTDOCFLAGS: --deny warnings
 
   long:
-    if: github.event_name == 'schedule'
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
     timeout-minutes: 120
     steps:
@@ -55,7 +57,7 @@ jobs:
       - run: cargo --locked xtask ci --long --strict
 
   deep:
-    if: github.event_name == 'schedule'
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     name: ${{ matrix.name }}
     strategy:
       fail-fast: false
@@ -81,7 +83,7 @@ jobs:
       - run: ${{ matrix.run }}
 
   interop:
-    if: github.event_name == 'schedule'
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
     timeout-minutes: 180
     steps:
@@ -94,7 +96,7 @@ jobs:
       - run: cargo --locked xtask interop --strict --only kazoo,curator,upgrade
 
   instructions:
-    if: github.event_name == 'schedule'
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
@@ -105,7 +107,7 @@ jobs:
       - run: cargo --locked xtask bench --only instructions
 
   semver:
-    if: github.event_name == 'schedule'
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
     timeout-minutes: 90
     steps:
@@ -118,7 +120,7 @@ jobs:
       - run: cargo semver-checks --baseline-rev f300317 --release-type minor
 
   deny:
-    if: github.event_name == 'schedule'
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
     timeout-minutes: 30
     steps:
@@ -129,7 +131,7 @@ jobs:
       - run: cargo deny --locked check
 
   fleet:
-    if: github.event_name == 'schedule'
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     strategy:
       fail-fast: false
       matrix:
