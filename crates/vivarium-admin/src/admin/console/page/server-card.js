@@ -29,7 +29,7 @@ const TONES = { leader: 'info', unreachable: 'bad', unknown: '' };
 /** @type {Record<string, string>} */
 const SILENCE = {
   unreachable: 'The leader has no connection to this server.',
-  unknown: 'There is no leader to report on it, or the leader runs an older release.',
+  unknown: 'No leader reports on this server.',
 };
 
 /**
