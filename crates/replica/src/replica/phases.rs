@@ -143,6 +143,12 @@ impl Replica {
         if self.session_timeout_min().is_none() {
             // Handshakes wait for the first confirmation, which a leader gives itself here.
             self.renew_leases();
+            zk_types::mutant!(
+                "closed-connection-stays-throttled",
+                return self.resume_waiting_requests()
+            );
+            // That may have closed connections, whose throttled requests must not be released.
+            self.route_effects();
         }
         self.resume_waiting_requests();
     }
