@@ -30,8 +30,13 @@ fn with_unreachable(cause: String, unreachable: &[ServerId]) -> String {
         return cause;
     }
     mutant!("unreachable-servers-not-named", return cause);
+    // Until its log proves that a reconfiguration was committed, a server also needs the previous
+    // voters, which its config file may no longer list.
+    let unlisted = "If one has moved and has no line there, as after its removal, add its line with `:observer`, \
+                    and restart this server. ";
+    mutant!("no-advice-for-a-removed-server", unlisted = "");
     format!(
-        "cannot reach {}; start any that is down, and check the network and their addresses in this server's `server.N` lines. {}{}",
+        "cannot reach {}; start any that is down, and check the network and their addresses in this server's `server.N` lines. {unlisted}{}{}",
         servers(unreachable),
         cause[..1].to_uppercase(),
         &cause[1..]

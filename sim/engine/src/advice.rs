@@ -1,9 +1,14 @@
-//! Reads the error message of a refused start as an operator would. Only the text counts, so advice
-//! that is wrong or missing leaves the server down or its data incomplete, and the run fails.
+//! Reads a server's message as an operator would. Only the text counts, so advice that is wrong or
+//! missing leaves the server down or its data incomplete, and the run fails.
 
 /// Whether the message says to add the other voters to the config file.
 pub(crate) fn says_to_list_members(message: &str) -> bool {
     message.contains("if there are other voters, list them as members")
+}
+
+/// Whether the message says to give an unreachable server that has moved a line without a vote.
+pub(crate) fn says_to_add_observer_line(message: &str) -> bool {
+    message.contains("add its line with `:observer`, and restart this server")
 }
 
 /// Whether the message offers to start without data, and to keep the files.

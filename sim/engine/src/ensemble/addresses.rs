@@ -6,6 +6,7 @@
 
 use super::Ensemble;
 use super::remedies::{doubts_address, message};
+use crate::advice::says_to_add_observer_line;
 use crate::environment::Environment;
 use crate::host::Host;
 use crate::net::{Location, Net};
@@ -92,6 +93,38 @@ impl Ensemble {
                 && host.add_missing_line(id(leader), line.clone())
             {
                 env.count("operator: address corrected as advised");
+                self.restart(server, env);
+            }
+        }
+    }
+
+    /// If all members were replaced at once and have moved since, the operator adds the lines that
+    /// the servers' messages ask for. If the old and new members overlap, the servers must find each
+    /// other without help.
+    pub(crate) fn list_moved_servers_if_advised(&mut self, env: &mut Environment) {
+        if self.leader().is_some() {
+            return;
+        }
+        let asks_for = |replica: &Replica, peer| {
+            let (old, new) = replica.known_members();
+            new.is_some_and(|new| new.iter().all(|(member, _)| old.get(member).is_none()))
+                && doubts_address(replica, peer)
+                && says_to_add_observer_line(&message(replica))
+        };
+        let all = 0..self.hosts.len();
+        let moved = all.clone().filter(|peer| env.net.location(*peer).site > 0);
+        let lines = moved.filter_map(|peer| Some((id(peer), self.hosts[peer].own_line()?)));
+        let lines = Vec::from_iter(lines);
+        for server in all {
+            let (host, mut is_edited) = (&mut self.hosts[server], false);
+            for (peer, line) in &lines {
+                is_edited |= host.replica().is_some_and(|it| asks_for(it, *peer))
+                    && host.add_missing_line(*peer, line.clone());
+            }
+            if is_edited {
+                env.count("operator: address corrected as advised");
+                let name = server_name(server);
+                env.note("operator", format!("adds the lines that {name} asks for"));
                 self.restart(server, env);
             }
         }

@@ -102,6 +102,7 @@ impl World {
         if elapsed > self.init_and_sync_timeout() {
             self.ensemble.list_members_if_advised(&mut self.env);
             self.ensemble.name_wildcard_leader(&mut self.env);
+            self.ensemble.list_moved_servers_if_advised(&mut self.env);
             self.ensemble.correct_ports_of_non_members(&mut self.env);
         }
         let mut health = self.check_health();
