@@ -138,7 +138,8 @@ impl fmt::Display for ServerEvent {
             ServerEvent::ApacheDataIgnored(directory) => write!(
                 f,
                 "ignores Apache ZooKeeper's files in {}, which were not imported, because it has its own data. \
-                 To use them instead, see \"A second attempt\" in docs/moving-from-apache.md",
+                 To use them instead, see \"A second attempt\" in docs/moving-from-apache.md. If you put a \
+                 Vivarium backup there, it was not restored: move it away, and run `vivarium restore` on it",
                 directory.display()
             ),
             ServerEvent::Stopping => f.write_str("the server is stopping"),
@@ -203,8 +204,10 @@ pub(crate) fn disk_full(f: &mut fmt::Formatter<'_>, error: &DiskError) -> fmt::R
     let (action, path, source) = (error.action, error.path.display(), &error.source);
     write!(
         f,
-        "there is no space to {action} {path} ({source}); {}: snapshots are on hold, and \
-         writes will stop once the log is full",
+        "there is no space to {action} {path} ({source}); {}: snapshots are on hold. \
+         Writes end when the log is full, or once it has grown by about 1/32 of the memory limit \
+         while a snapshot waits, and a member of an ensemble then stops. `dataDir` needs room for \
+         two snapshots",
         error.remedy_for_space()
     )
 }

@@ -118,7 +118,11 @@ pub(crate) enum Step {
 #[derive(Clone)]
 enum Waiting {
     Socket(SocketEvent),
-    Disk { id: TaskId, bytes: Vec<u8> },
+    Disk {
+        lane: usize,
+        id: TaskId,
+        bytes: Vec<u8>,
+    },
     DiskFull(FreeSpace),
     File(replica::FileTicket, replica::FileUpdate),
     Kerberos(LinkId, PeerKerberosAnswer),
@@ -161,6 +165,8 @@ pub(crate) struct Host {
     pub(crate) loaded_from: Option<String>,
     /// The full directory because of which the server asked to be stopped.
     out_of_space: Option<Directory>,
+    /// Whether the last that the server has heard from its log's lane is that a write lacks space.
+    log_lacks_space: bool,
     /// Whether the server has asked to be stopped because of an unreadable snapshot.
     must_stop: bool,
     is_batch_scheduled: bool,
@@ -235,6 +241,7 @@ impl Host {
             loss_trials: copies::LossTrials::default(),
             loaded_from: None,
             out_of_space: None,
+            log_lacks_space: false,
             must_stop: false,
             is_batch_scheduled: false,
             busy_until: 0,
@@ -494,6 +501,7 @@ impl Host {
         self.restores = admin::Restores::default();
         self.tokens.clear();
         self.out_of_space = None;
+        self.log_lacks_space = false;
         self.must_stop = false;
         self.is_batch_scheduled = false;
         self.timer_due = None;

@@ -11,7 +11,7 @@ use sim_script::fault::{Crash, CrashKind};
 use sim_script::names::server_name;
 use std::collections::VecDeque;
 use std::mem;
-use wal::{DiskOp, DiskTask, File};
+use wal::{Directory, DiskOp, DiskTask, File, Lane};
 
 /// The number of lanes: the log's, and a background lane for each directory.
 pub(crate) const LANES: usize = 3;
@@ -36,6 +36,14 @@ const STAGED_MAX: usize = 40;
 /// The files `promise` (the accepted epoch) and `manifest` each hold two copies of this length.
 const COPY_BYTES: usize = 4096;
 
+pub(super) fn lane_index(lane: Lane) -> usize {
+    match lane {
+        Lane::Log => LOG_LANE,
+        Lane::Background(Directory::Data) => 1,
+        Lane::Background(Directory::Log) => 2,
+    }
+}
+
 #[derive(Clone, Default)]
 pub(super) struct LaneState {
     pub(super) waiting: VecDeque<DiskTask>,
@@ -51,14 +59,14 @@ pub(super) struct LaneState {
 
 #[derive(Clone, Debug)]
 pub(super) struct Running {
-    task: DiskTask,
+    pub(super) task: DiskTask,
     /// The number of the disk's latest write when this operation began. A sync covers no later
     /// write.
     last_write: u64,
     since: Micros,
     /// Whether a fault makes it take longer. It still does when the fault ends.
     is_delayed: bool,
-    failure: Option<DiskError>,
+    pub(super) failure: Option<DiskError>,
     /// Whether the server was notified that the operation waits for space.
     is_reported: bool,
     /// Consecutive retries during which the server was idle, and removed no file.
@@ -157,7 +165,7 @@ impl Host {
             } else {
                 bytes
             };
-            self.inbox.push_back(Waiting::Disk { id, bytes });
+            self.inbox.push_back(Waiting::Disk { lane, id, bytes });
             self.wake(cx);
         }
         self.start_op(lane, cx)?;
@@ -284,7 +292,7 @@ impl Host {
             let bytes = self.disk.finish(&task.op, self.disk.last_write());
             self.disk.count_if(true, "passed what waited for space");
             if let Some(id) = task.id {
-                self.inbox.push_back(Waiting::Disk { id, bytes });
+                self.inbox.push_back(Waiting::Disk { lane, id, bytes });
                 self.wake(cx);
             }
         }

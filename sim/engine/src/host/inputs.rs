@@ -82,6 +82,7 @@ impl Host {
                 self.update_file(ticket, update, cx)
             }
             Waiting::DiskFull(free) => {
+                self.log_lacks_space |= free.log_waits;
                 self.out_of_space
                     .take_if(|directory| *directory == free.directory);
                 cx.notes.record(|recorder| {
@@ -90,7 +91,8 @@ impl Host {
                 cx.oracles.on_out_of_space(self.index);
                 self.handle(Input::DiskFull(free), cx)
             }
-            Waiting::Disk { id, bytes } => {
+            Waiting::Disk { lane, id, bytes } => {
+                self.log_lacks_space &= lane != super::disk_lanes::LOG_LANE;
                 cx.notes
                     .record(|recorder| recorder.disk_completion_received(self.index, id));
                 let step = self.handle(Input::DiskDone { id, bytes }, cx)?;

@@ -16,7 +16,7 @@ use sim_script::bound::Bound;
 use sim_script::fault::Crash;
 use sim_script::names::server_name;
 use sim_trace::trace::Kind;
-use wal::{Directory, DiskOp, Lane};
+use wal::DiskOp;
 
 impl Host {
     pub(super) fn apply_outputs(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
@@ -149,11 +149,7 @@ impl Host {
                 }
             }
             Output::Disk(task) => {
-                let lane = match task.lane {
-                    Lane::Log => 0,
-                    Lane::Background(Directory::Data) => 1,
-                    Lane::Background(Directory::Log) => 2,
-                };
+                let lane = super::disk_lanes::lane_index(task.lane);
                 cx.notes
                     .record(|recorder| recorder.disk_asked(self.index, lane));
                 if !task.is_verdict() {
@@ -191,7 +187,7 @@ impl Host {
             }
             Output::SnapshotUnreadable(_) => self.must_stop = true,
             Output::OutOfSpace(directory) => {
-                self.check_stop_for_space()?;
+                self.check_stop_for_space(directory, now)?;
                 self.out_of_space = Some(directory);
             }
             Output::Notice(notice) => {

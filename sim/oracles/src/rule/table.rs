@@ -238,8 +238,8 @@ with_service_rules! {
             "no segment ends before the oldest snapshot"
             "the files of idle servers";
         FullDiskStop D24 Liveness "full-disk stop"
-            "a full disk stops a server exactly if its log is stuck and the ensemble has several voters"
-            "every stop; repeated retries of an idle server's log";
+            "a full disk stops a server exactly if its log waits for space and the ensemble has several voters"
+            "every stop, on a copy that goes on; repeated retries of an idle server's log";
     }
     Beyond {
         JustifiedOutage B1 Liveness "justified outage"
