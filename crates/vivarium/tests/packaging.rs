@@ -77,13 +77,18 @@ fn zk_server_starts_shows_and_stops_a_server() {
     assert_eq!(code, 1);
     assert!(out.contains("already running as process"), "{out}");
     let pid = std::fs::read_to_string(home.data().join("zookeeper_server.pid")).unwrap();
-    let group = Command::new("bash")
-        .args(["-c", &format!("kill -0 -- -{pid}")])
-        .status();
+    let kill = |arguments: &str| {
+        let command = format!("kill {arguments}");
+        output_of(Command::new("bash").args(["-c", &command]))
+            .status
+            .success()
+    };
     assert!(
-        group.unwrap().success(),
-        "the caller's Ctrl-C would reach it"
+        !kill(&format!("-0 -- -{pid}")),
+        "it has left its caller's process group"
     );
+    // The rest shows that it survives the caller's Ctrl-C.
+    assert!(kill(&format!("-INT {pid}")));
     let address = format!("127.0.0.1:{port}");
     let cli = script(
         "bin/zkCli.sh",
@@ -97,6 +102,14 @@ fn zk_server_starts_shows_and_stops_a_server() {
     assert!(stderr.contains(&found), "{stderr}");
     let (code, out, _) = zk_server("stop");
     assert_eq!((code, &*out), (0, "Stopping zookeeper ... STOPPED\n"));
+}
+
+#[test]
+fn sigint_stops_a_server_that_zk_server_did_not_start() {
+    let home = TestDir::new();
+    let mut server = Process::serve(&home.standalone(""));
+    server.signal("INT");
+    server.wait_for_log("stopping");
 }
 
 /// The status check succeeds although the certificate is for another host.
@@ -313,7 +326,8 @@ fn the_debian_package_starts_only_a_server_that_the_operator_enabled() {
     fs::create_dir(&bin).unwrap();
     // Stand-ins for the programs that change the machine: each script appends its own arguments to
     // a file.
-    for name in ["systemctl", "getent", "install", "find"] {
+    let invoke = "deb-systemd-invoke";
+    for name in ["systemctl", invoke, "getent", "install", "find"] {
         let program = bin.join(name);
         let text = format!("#!/bin/sh\necho \"$*\" >>\"$VIVARIUM_RUN/{name}\"\n");
         fs::write(&program, text).unwrap();
@@ -332,11 +346,11 @@ fn the_debian_package_starts_only_a_server_that_the_operator_enabled() {
             let (code, _, stderr) = script(&format!("deb/{name}"), &arguments, &variables);
             assert_eq!(code, 0, "{name}: {stderr}");
         }
-        let calls = fs::read_to_string(run.join("systemctl")).unwrap();
-        calls.lines().last().unwrap().to_owned()
+        let calls = fs::read_to_string(run.join(invoke)).unwrap_or_default();
+        calls.lines().last().unwrap_or_default().to_owned()
     };
     fs::create_dir_all(run.join("systemd/system")).unwrap();
-    last_call("install", "");
+    assert_eq!(last_call("install", ""), "");
     let calls = fs::read_to_string(run.join("systemctl")).unwrap();
     assert_eq!(calls, "daemon-reload\n");
     // The server must be able to record a reconfiguration.
@@ -351,6 +365,9 @@ fn the_debian_package_starts_only_a_server_that_the_operator_enabled() {
     ] {
         assert_eq!(last_call(action, before), last, "{action} {before}");
     }
+    // Only `deb-systemd-invoke` asks `policy-rc.d`.
+    let calls = fs::read_to_string(run.join("systemctl")).unwrap();
+    assert!(!calls.contains("start"), "{calls}");
 }
 
 #[test]

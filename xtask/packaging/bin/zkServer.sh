@@ -84,10 +84,9 @@ start() {
     mkdir -p "$data" "$logs"
     log=$logs/${ZOO_LOG_FILE:-zookeeper.out}
     case $file in /*) ;; *) file=$PWD/$file ;; esac
-    # In a process group of its own, the server gets no Ctrl-C that is meant for the calling script.
-    set -m
-    nohup "$program" serve "$file" >>"$log" 2>&1 </dev/null &
-    set +m
+    # The server stays in the caller's process group, so that a supervisor's SIGTERM reaches it. So does a Ctrl-C that is
+    # meant for the calling script, which it must ignore.
+    VIVARIUM_IGNORE_SIGINT=1 nohup "$program" serve "$file" >>"$log" 2>&1 </dev/null &
     pid=$!
     echo "$pid" >"$pid_file"
     sleep 1
