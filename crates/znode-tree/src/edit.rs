@@ -71,7 +71,10 @@ impl Tree {
             self.nodes[index].children, 0,
             "only a childless node is deleted"
         );
-        self.save_for_snapshot(index);
+        if self.is_snapshotting() {
+            zk_types::mutant!("snapshot-loses-a-deleted-znode", self.note_created(index));
+            self.save_for_snapshot(index);
+        }
         let parent = self.nodes[index].parent;
         self.save_for_snapshot(parent);
         self.reapable.remove(index, &self.nodes[index]);

@@ -94,7 +94,14 @@ impl Follower {
             cx.store.stage(&mut cx.outbox, id, 0, Bytes::from([]));
         }
         let staged = cx.store.staged.filter(|staged| staged.id == id);
-        let received = staged.map_or(0, |staged| staged.bytes);
+        zk_types::mutant!(
+            "transfer-resumes-another-snapshot",
+            staged = cx.store.staged
+        );
+        let received = staged.map_or(0, |staged| {
+            zk_types::probe!("transfer-resumes");
+            staged.bytes
+        });
         self.stage = Stage::Downloading(Download {
             id,
             meta,

@@ -196,13 +196,16 @@ impl Store {
             | SnapshotState::Written { .. }
             | SnapshotState::Finishing { .. } => false,
         };
-        // During an install, the current state's log may already be gone. A state that is ahead of
-        // the log waits for the next batch, so that a snapshot never covers records that a crash
-        // could remove from the log.
+        // During an install, the current state's log may already be gone.
+        if is_wanted && self.installing.is_some() {
+            zk_types::mutant!("snapshot-begins-during-an-install", return true);
+            return false;
+        }
+        // A state that is ahead of the log waits for the next batch, so that a snapshot never
+        // covers records that a crash could remove from the log.
         is_wanted
             && source.is_between_records()
             && !self.snapshot_backoff.is_pausing(now)
-            && self.installing.is_none()
             && !self.set_aside.is_pending()
             && self.wal.has_issued(self.applied.zxid)
     }
