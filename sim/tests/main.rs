@@ -12,6 +12,7 @@ mod failover;
 mod faults;
 mod golden;
 mod helpers;
+mod holds;
 mod integrity;
 mod members;
 mod migration;

@@ -23,6 +23,8 @@ pub(crate) enum Event {
     DrawRequests(usize),
     /// Every client syncs, reads and writes.
     SendWitnesses,
+    /// Every client sends several requests at once.
+    SendBurst,
     ScriptedOp,
     ScriptedFault,
     DrawFault,
@@ -54,7 +56,10 @@ impl Named for Event {
             | Event::Suggest
             | Event::SendProbes
             | Event::ScriptedFault => 0,
-            Event::DrawRequests(_) | Event::SendWitnesses | Event::ScriptedOp => 1,
+            Event::DrawRequests(_)
+            | Event::SendWitnesses
+            | Event::SendBurst
+            | Event::ScriptedOp => 1,
             Event::Heal(_) => 2,
             Event::CheckPhase => 3,
             Event::CheckAvailability => 4,

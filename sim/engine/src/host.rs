@@ -7,10 +7,12 @@ mod admin;
 mod client_port;
 pub(crate) mod config;
 mod copies;
+pub(crate) mod crash_points;
 mod disk_lanes;
 mod faults;
 mod files;
 mod full_disk;
+mod holds;
 mod hooks;
 mod in_progress;
 mod inputs;
@@ -153,6 +155,7 @@ pub(crate) struct Host {
     pub(crate) unmounted: Option<Unmounted>,
     pub(crate) mistake: Option<Mistake>,
     lanes: [LaneState; LANES],
+    holds: holds::Holds,
     inbox: VecDeque<Waiting>,
     /// The client connections that the server has paused, with what has arrived since.
     paused_sockets: SortedMap<ConnNumber, Vec<SocketEvent>>,
@@ -234,6 +237,7 @@ impl Host {
             unmounted: None,
             mistake: None,
             lanes: Default::default(),
+            holds: holds::Holds::default(),
             inbox: VecDeque::new(),
             paused_sockets: SortedMap::default(),
             raised_memory_limit: None,
@@ -312,6 +316,15 @@ impl Host {
         self.replica.is_some() && self.paused_at.is_none()
     }
 
+    fn server_settings(&self, settings: &Settings) -> replica::Settings {
+        let mut server = replica::Settings::from(self.config.clone());
+        server.members = self.members.clone();
+        server.is_new = self.has_initialize_file;
+        config::configure(&mut server, self.index, settings);
+        server.memory_limit = self.raised_memory_limit.or(server.memory_limit);
+        server
+    }
+
     /// Starts a process, which recovers from the disk. A failed start is a violation unless a fault
     /// explains it.
     pub(crate) fn start(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
@@ -325,14 +338,10 @@ impl Host {
         let benign = self.process << 8 | self.noise_key();
         self.config.seed = cx.noise.key(Domain::Server, key, benign);
         let (local, wall) = (self.clock.local(now), self.clock.wall(now));
-        let mut server = replica::Settings::from(self.config.clone());
-        server.members = self.members.clone();
-        server.is_new = self.has_initialize_file;
-        config::configure(&mut server, self.index, cx.settings);
+        let mut server = self.server_settings(cx.settings);
         if cx.settings.migration.is_some_and(|it| it.has_served) && cx.oracles.epochs() == 0 {
             server.migrate_from.clear();
         }
-        server.memory_limit = self.raised_memory_limit.or(server.memory_limit);
         self.read_files(&mut server, cx);
         if let Some(Unmounted::Directory(missing)) = self.unmounted {
             return self.start_without(missing, server, cx);
@@ -512,6 +521,7 @@ impl Host {
         self.peer_links.clear();
         self.crash_at_output = None;
         self.crash_at_file = None;
+        self.holds.on_crash();
         let running: Vec<DiskOp> = self
             .lanes
             .iter_mut()

@@ -15,12 +15,14 @@ mod degraded;
 mod disks;
 mod draw;
 mod edges;
+mod holds;
 mod injector;
 mod loss;
 mod members;
 mod mistakes;
 mod network;
 mod processes;
+mod recoveries;
 
 use self::draw::Draw;
 pub(crate) use self::edges::Edge;

@@ -16,7 +16,7 @@ use self::director::Director;
 use crate::console;
 use crate::ensemble::Ensemble;
 use crate::environment::{Effect, Environment, Phase};
-use crate::event::Event;
+use crate::event::{Event, HostEvent};
 use crate::handle::Handle;
 use crate::host::context;
 use crate::migration::Migration;
@@ -217,8 +217,12 @@ impl World {
         match *event {
             Event::Net(event, _) => self.env.net.handle(event),
             Event::Host(index, process, event) => {
+                let was_up = event == HostEvent::Start || self.ensemble.is_running(index);
                 self.ensemble
                     .handle_event(index, process, event, &mut self.env)?;
+                if was_up {
+                    self.follow_crash(index);
+                }
                 self.follow_progress(index);
             }
             Event::Client(index, event) => {
@@ -248,6 +252,7 @@ impl World {
             Event::ScriptedOp => self.play_scripted_op()?,
             Event::ScriptedFault => self.play_scripted_fault()?,
             Event::SendWitnesses => self.send_witnesses()?,
+            Event::SendBurst => self.send_burst()?,
             Event::DrawFault => self.draw_fault()?,
             Event::FollowUp(ref fault) => {
                 self.inject(fault, None)?;
@@ -377,6 +382,8 @@ impl World {
         fault: &Fault,
         kind: Option<FaultKind>,
     ) -> Result<Possible, Violation> {
+        let target = fault.servers().first().copied();
+        let running = target.filter(|server| self.ensemble.role(*server).is_some());
         let workload = &mut self.workload;
         let injected = self
             .injector
@@ -384,6 +391,11 @@ impl World {
         if injected.is_ok() {
             self.availability.on_fault(self.env.queue.now(), fault);
             self.probe_hits(fault);
+            if kind == Some(FaultKind::CrashInRecovery) && self.draws_faults() {
+                self.nemesis.interrupt_recoveries(lend!(self));
+            } else if let Some(server) = running {
+                self.follow_crash(server);
+            }
             self.flush()?;
         }
         Ok(injected)

@@ -8,7 +8,7 @@ mod syntax;
 mod table;
 
 pub use self::arguments::{
-    Crash, CrashKind, FileSet, Limits, LoadKind, MemberRole, Mount, Partition, StormKind,
+    Crash, CrashKind, FileSet, Limits, LoadKind, MemberRole, Mount, Partition, StormKind, Task,
 };
 pub use self::in_progress::InProgress;
 use self::syntax::{
@@ -111,6 +111,10 @@ faults! {
         StallDisk = "stall disk" { server: Server, "for" duration: Time }
         /// Stalls either the log's disk queue or the background queues.
         StallQueue = "stall disk" { server: Server, background: Lane, "for" duration: Time, crash: AndCrash }
+        /// Delays the Nth disk operation that a server performs for this task from now on, and the operations queued behind it.
+        Hold = "hold" { server: Server, task: Task, "at step" step: Number<u32>, "for" duration: Time }
+        /// Asks a server for a snapshot, as its admin port can.
+        RequestSnapshot = "request snapshot" { server: Server }
         /// Fails a disk operation, and says how the server stops then.
         DiskError = "fail disk" { server: Server, "with" error: IoFault, "then crash" crash: Crash }
         /// Fails disk operations for a while.
@@ -297,6 +301,7 @@ fault_kinds! {
         OldBackup = "backup", 5, 3;
         SwappedDisks = "swapped disks", 5, 2;
         FilledVolume = "filled volume", 5, 1;
+        HeldTask = "held task", 5, 1;
     }
     Mistakes {
         EmptyMount = "empty mount point", 4, 1;

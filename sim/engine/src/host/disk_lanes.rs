@@ -201,6 +201,7 @@ impl Host {
         let latency = cx.noise.range(Domain::Disk, key, low, high) * self.disk_slowdown;
         let least = u64::from(is_sync(&task.op)) * self.sync_time_min;
         let done = (now + latency.max(least)).max(self.disk_stalled_until[lane]);
+        let done = done.max(self.held_until(lane, &task, cx).unwrap_or(0));
         self.lanes[lane].running = Some(Running {
             task,
             last_write: self.disk.last_write(),

@@ -66,6 +66,7 @@ impl Host {
     pub(crate) fn cancel_faults(&mut self) {
         self.crash_at_output = None;
         self.crash_at_file = None;
+        self.holds.cancel();
         self.crashes_after_start.clear();
         self.crash_in_recovery = None;
         self.crash_on_disk_error = None;

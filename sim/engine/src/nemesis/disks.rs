@@ -8,7 +8,7 @@ use super::draw::Draw;
 use super::injector::{DAMAGED, DOWN, HealAfter, OVER_BUDGET, Possible, require};
 use super::loss::{Loss, loses_data, loss_of};
 use crate::handle::Handle;
-use crate::host::{LANES, Refusal, context};
+use crate::host::{Host, LANES, Refusal, context};
 use sim_core::internal::{IoFault, LieKind, is_snapshot, metadata_file};
 use sim_oracles::violation::Violation;
 use sim_script::fault::{Crash, CrashKind, Fault, FaultKind};
@@ -54,6 +54,7 @@ fn held_commits(draw: &mut Draw<'_>) -> Vec<Fault> {
 
 pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Result<Option<Vec<Fault>>, Violation> {
     let server = match kind {
+        FaultKind::HeldTask => return Ok(super::holds::draw(draw)),
         FaultKind::HeldCommits => return Ok(Some(held_commits(draw))),
         FaultKind::SlowDisk
         | FaultKind::StalledDisk
@@ -268,6 +269,13 @@ pub(super) fn check(fault: &Fault, cx: &mut Handle<'_>) -> Result<Possible, Viol
         | Fault::DiskError { .. } => {
             require!(ensemble.is_running(server), DOWN);
         }
+        Fault::Hold { step, .. } => {
+            require!(*step > 0, "steps count from 1");
+        }
+        Fault::RequestSnapshot { .. } => {
+            require!(ensemble.is_running(server), DOWN);
+            require!(ensemble.hosts[server].is_active(), "the server was paused");
+        }
         Fault::LoseSegment { .. }
         | Fault::CorruptCopy { .. }
         | Fault::CorruptCopies { .. }
@@ -379,6 +387,10 @@ pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Vio
     // The oracles note what the intact log proves, before the crash changes it.
     let (host, oracles) = (&mut cx.ensemble.hosts[server], &mut cx.ensemble.oracles);
     match fault {
+        Fault::RequestSnapshot { .. } => {
+            cx.ensemble.step(server, cx.env, Host::take_snapshot)?;
+            return Ok(None);
+        }
         Fault::DiskError { error, crash, .. } => {
             host.fail_disk(*error, *crash);
             return Ok(None);
@@ -455,6 +467,12 @@ fn apply_after_crash(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> HealA
             host.slow_syncs(time);
             return Some(duration);
         }
+        Fault::Hold {
+            task,
+            step,
+            duration,
+            ..
+        } => host.plan_hold(task, step, duration),
         Fault::StallDisk { duration, .. } => host.stall_disk(0..LANES, end(duration)),
         Fault::StallQueue {
             background,

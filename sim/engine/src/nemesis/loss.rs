@@ -47,6 +47,6 @@ pub(super) fn loss_of(fault: &Fault) -> Loss {
         | Reconfig { .. } | RestateMembers | ChangePorts { .. } | MoveAll | Move { .. }
         | CorrectAddresses | LoseName { .. } | PauseClient { .. } | Point { .. } | Load { .. }
         | Disconnect { .. } | Storm { .. } | MisbehavingClient { .. } | Probes { .. }
-        | MalformedTraffic { .. } => Loss::Nothing,
+        | MalformedTraffic { .. } | Hold { .. } | RequestSnapshot { .. } => Loss::Nothing,
     }
 }

@@ -10,8 +10,8 @@ use sim_oracles::violation::Violation;
 use sim_script::fault::{CrashKind, Fault, FaultKind, Limits};
 
 /// Prefixes of the files at which a server may crash.
-const FILES: [&str; 7] = [
-    "manifest", "manifest", "promise", "log.", "spare.", "snapshot", CUT,
+const FILES: [&str; 9] = [
+    "manifest", "manifest", "promise", "log.", "spare.", "snapshot", "staged", "history", CUT,
 ];
 
 pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
@@ -37,7 +37,8 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
             times: draw.log_uniform(1, 8),
             crash: draw.any_crash(),
         }],
-        FaultKind::CrashInRecovery => crashes_in_recovery(draw.running_server()?, draw),
+        // `Nemesis::interrupt_recoveries` follows, once the disk shows what recovery has to do.
+        FaultKind::CrashInRecovery => vec![power_loss(draw.running_server()?, draw)],
         FaultKind::CrashStorm => three_crashes(draw.running_server()?, draw),
         FaultKind::Pause => vec![Fault::Pause {
             server: draw.running_server()?,
@@ -124,20 +125,6 @@ fn misapply_in_outage(draw: &mut Draw<'_>) -> Option<Fault> {
 fn power_loss(server: usize, draw: &mut Draw<'_>) -> Fault {
     let crash = draw.power_loss();
     Fault::Crash { server, crash }
-}
-
-fn crashes_in_recovery(first: usize, draw: &mut Draw<'_>) -> Vec<Fault> {
-    let mut faults = vec![power_loss(first, draw)];
-    for server in 0..draw.settings.servers {
-        if server == first || !draw.ensemble.is_running(server) {
-            faults.push(Fault::CrashInRecovery {
-                server,
-                operations: draw.uniform(0, 39),
-                crash: draw.power_loss(),
-            });
-        }
-    }
-    faults
 }
 
 fn three_crashes(server: usize, draw: &mut Draw<'_>) -> Vec<Fault> {

@@ -4,6 +4,7 @@ use super::{Operator, id_of, note};
 use crate::environment::Effect;
 use crate::handle::Handle;
 use crate::host::Host;
+use crate::host::crash_points::crash_points;
 use sim_core::internal::{Rng, SimDisk, Survival};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
@@ -127,7 +128,9 @@ impl Operator {
     ) -> Result<Option<SimDisk>, Violation> {
         let (rng, me) = (&mut self.rng, id_of(server));
         let mut disk = cx.ensemble.hosts[server].disk.clone();
-        disk.crash_after(Some(u32::try_from(rng.below(40)).expect("small")));
+        let points = crash_points(&disk, |copy| Wal::refound(copy, me));
+        let is_interrupted = !points.is_empty() && rng.percent(80);
+        disk.crash_after(is_interrupted.then(|| rng.pick(&points)));
         let mut result = Wal::refound(&mut disk, me);
         disk.crash_after(None);
         if result.is_err() {

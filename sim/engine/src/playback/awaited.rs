@@ -3,7 +3,7 @@
 use super::Playback;
 use crate::environment::Environment;
 use sim_core::internal::{ConnNumber, Micros, Side, SocketEvent, SocketIo};
-use sim_script::fault::{Crash, Fault};
+use sim_script::fault::{Crash, Fault, Task};
 
 /// What an injected fault waits for.
 #[derive(Clone, PartialEq, Eq)]
@@ -17,6 +17,8 @@ pub(crate) enum Awaited {
     Connection(Vec<ConnNumber>),
     /// A server has a quorum connection at this time.
     Link(usize, Micros),
+    /// A server reaches the step at which this task is held.
+    Step(usize, Task),
 }
 
 impl Awaited {
@@ -64,6 +66,7 @@ impl Awaited {
                 Awaited::Connection(dials)
             }
             Fault::ResetLinks { server, after } => Awaited::Link(server, end(after)),
+            Fault::Hold { server, task, .. } => Awaited::Step(server, task),
             _ => return None,
         })
     }
@@ -75,6 +78,7 @@ impl Awaited {
             Awaited::Bytes(..) => "that many bytes never arrived while the faults lasted",
             Awaited::Start(..) => "the server was down for the whole time",
             Awaited::Connection(_) => "the server accepted none of the connections",
+            Awaited::Step(..) => "the server never reached that step while the faults lasted",
             Awaited::Link(..) => "the server had no quorum connection then",
         }
     }
@@ -86,6 +90,13 @@ impl Playback {
         // A later plan replaces an earlier one.
         let plan = Awaited::Crash(server, crash);
         if let Some(index) = self.awaited.iter().rposition(|(it, _)| *it == plan) {
+            self.awaited.remove(index);
+        }
+    }
+
+    pub(crate) fn on_hold(&mut self, server: usize, task: Task) {
+        let plan = Awaited::Step(server, task);
+        if let Some(index) = self.awaited.iter().position(|(it, _)| *it == plan) {
             self.awaited.remove(index);
         }
     }

@@ -99,15 +99,20 @@ impl World {
             return Ok(());
         }
         let at = self.env.queue.now();
+        self.send_burst()?;
+        let commit_latency = 4 * self.env.settings.net.latency_max + self.env.settings.disk.sync.1;
+        let pause = Rng::new(self.env.noise.seed(), Stream::Burst, at).below(commit_latency);
+        self.has_burst = true;
+        self.env.queue.after(1 + pause, Event::DrawFault);
+        Ok(())
+    }
+
+    pub(super) fn send_burst(&mut self) -> Result<(), Violation> {
         for client in 0..self.workload.clients.len() {
             for ask in self.workload.clients[client].draw_burst(&self.env.settings) {
                 self.submit(client, ask)?;
             }
         }
-        let commit_latency = 4 * self.env.settings.net.latency_max + self.env.settings.disk.sync.1;
-        let pause = Rng::new(self.env.noise.seed(), Stream::Burst, at).below(commit_latency);
-        self.has_burst = true;
-        self.env.queue.after(1 + pause, Event::DrawFault);
         Ok(())
     }
 

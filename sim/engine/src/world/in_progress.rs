@@ -10,8 +10,24 @@ use zk_types::probe;
 pub(super) type States = [bool; InProgress::ALL.len()];
 
 impl World {
+    pub(super) fn draws_faults(&self) -> bool {
+        matches!(self.director, Director::Seed) && self.env.injects_faults()
+    }
+
+    /// Call this for a server that was running or starting before the last event.
+    pub(super) fn follow_crash(&mut self, server: usize) {
+        if !self.ensemble.is_running(server) && self.draws_faults() {
+            self.nemesis.on_crash(server, lend!(self));
+        }
+    }
+
     pub(super) fn follow_progress(&mut self, server: usize) {
-        let draws_faults = matches!(self.director, Director::Seed) && self.env.injects_faults();
+        let draws_faults = self.draws_faults();
+        while let Some((task, duration)) = self.ensemble.hosts[server].take_begun_hold() {
+            if draws_faults {
+                self.nemesis.on_hold(server, task, duration, lend!(self));
+            }
+        }
         if draws_faults && self.env.settings.strikes_edges {
             self.follow_edges(server);
         }

@@ -132,6 +132,24 @@ pub enum StormKind {
     Pipeline,
 }
 
+/// Work that takes a server several disk operations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Task {
+    /// Writing its own snapshot, and listing that in the manifest.
+    Snapshot,
+    /// Reading a snapshot for a learner.
+    Send,
+    /// Storing the chunks of its leader's snapshot.
+    Receive,
+    /// Making that snapshot durable, in place of its log.
+    Install,
+    /// Reading it back, because the memory cannot hold two trees.
+    Reload,
+    /// Removing or recycling old snapshots and segments.
+    Removal,
+}
+
 /// The operation that a `load` repeats; see `docs/scenarios.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

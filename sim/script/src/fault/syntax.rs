@@ -1,7 +1,9 @@
 //! How each kind of argument of a fault is printed and parsed.
 
 use super::table::join;
-use super::{Crash, CrashKind, FileSet, Limits, LoadKind, MemberRole, Mount, Partition, StormKind};
+use super::{
+    Crash, CrashKind, FileSet, Limits, LoadKind, MemberRole, Mount, Partition, StormKind, Task,
+};
 use crate::names::{ConnName, Machine, client_name, server_name};
 use crate::words::{self, Parsed, Quoted, Words, from_keyword, invalid, keyword, numbered};
 use core::fmt::Display;
@@ -194,6 +196,7 @@ keywords! {
     LieKind = "phantom-write|lying-sync|stale-image|old-backup",
     LoadKind = "LOAD",
     StormKind = "silence|watches|pipeline",
+    Task = "snapshot|send|receive|install|reload|removal",
 }
 
 impl Syntax for Machine {

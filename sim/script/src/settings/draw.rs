@@ -128,7 +128,7 @@ impl Settings {
         Settings::draw_with(seed, profile, has_defaults, None)
     }
 
-    fn has_fault(&self, kind: FaultKind) -> bool {
+    pub fn has_fault(&self, kind: FaultKind) -> bool {
         self.faults.iter().any(|(known, _)| *known == kind)
     }
 

@@ -86,6 +86,14 @@ const MECHANISMS: &[Mechanism] = &[
         patterns: &[],
     },
     Mechanism {
+        name: "interrupted recovery",
+        defaults_percent: 20,
+        faults: &[CrashInRecovery, CrashAtFile, PowerLossOfAll, DiskError, CorruptCopy, StrayFiles],
+        applies: |it| it.servers <= 3 && it.segment_bytes < 8_192,
+        adjust: |_| {},
+        patterns: &[],
+    },
+    Mechanism {
         name: "failed disk writes",
         defaults_percent: 70,
         faults: &[DiskError, IoErrors, PowerLoss, CrashAtEffect],
@@ -105,7 +113,7 @@ const MECHANISMS: &[Mechanism] = &[
     Mechanism {
         name: "corruption",
         defaults_percent: 0,
-        faults: &[BitFlip, BadSector, TruncatedSnapshot, LostSegment, CorruptCopy, LostCopies, LyingDisk, PowerLoss],
+        faults: &[BitFlip, BadSector, TruncatedSnapshot, LostSegment, CorruptCopy, LostCopies, LyingDisk, PowerLoss, CrashInRecovery],
         applies: |it| it.voters() >= 3 && it.snapshot_txns < 200,
         adjust: |_| {},
         patterns: &[],
@@ -295,7 +303,24 @@ const MECHANISMS: &[Mechanism] = &[
         ..FEWER_VOTERS
     },
     CONTENTION,
+    HELD_TASKS, HELD_TASKS,
+    // Only a server that is short of memory reloads a snapshot.
+    Mechanism {
+        applies: |it| it.memory_limits.first().is_some_and(|limit| (9_000..15_000).contains(limit)) && (HELD_TASKS.applies)(it),
+        ..HELD_TASKS
+    },
 ];
+
+#[rustfmt::skip]
+const HELD_TASKS: Mechanism = Mechanism {
+    name: "held tasks",
+    defaults_percent: 0,
+    faults: &[HeldTask, HeldTask, HeldTask, CrashInRecovery],
+    applies: |it| (3..=4).contains(&it.servers) && it.voters() >= 3 && it.late_servers == 0 && it.locality != Locality::Local
+        && !it.has_chroots && it.epoch_txns() >= 200 && it.deployment.layout == Layout::Plain,
+    adjust: lengthen_tasks,
+    patterns: &[],
+};
 
 #[rustfmt::skip]
 const CONTENTION: Mechanism = Mechanism {
@@ -332,6 +357,19 @@ fn contend(settings: &mut Settings) {
         settings.session_timeout.1 = settings.session_timeout.0;
         settings.snapshot_txns = settings.snapshot_txns.min(20);
     }
+}
+
+/// Snapshots and transfers are frequent and have many chunks, while requests of every kind change
+/// the znodes in them.
+fn lengthen_tasks(settings: &mut Settings) {
+    let work = &mut settings.work;
+    (work.recipes.percent, work.recipes.known) = (70, vec![Pattern::Contention]);
+    (work.paths, work.long) = (6 + work.paths % 6, work.long.min(1));
+    settings.chunk_bytes = 48 + settings.chunk_bytes % 64;
+    settings.snapshot_txns = 8 + settings.snapshot_txns % 32;
+    settings.window_bytes_max = settings.window_bytes_max.min(600);
+    settings.segment_bytes = 4_096;
+    settings.faults_end = settings.faults_end.max(18 * settings.tick);
 }
 
 /// The run gets longer, so that sessions can expire in it.
