@@ -213,3 +213,94 @@ fn a_report_gives_the_cause_and_ends_with_the_failing_step() {
         );
     }
 }
+
+/// The lines of the report on a scenario that goes on after the mutant has acted, last first.
+#[cfg(mutants)]
+fn report_of(mutant: &str, actions: &str) -> Vec<String> {
+    let file = format!("{mutant}.zks");
+    let scenario =
+        format!("ensemble 3 servers 2 clients\n{actions}\nat 4s: c1 get /a\nfaults end at 5s");
+    fs::write(format!("{DIRECTORY}/{file}"), scenario).expect("the directory is writable");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_simulate"));
+    command.args([
+        "--scenario",
+        &file,
+        "--mutant",
+        mutant,
+        "--html",
+        &format!("{mutant}.html"),
+    ]);
+    let output = command.current_dir(DIRECTORY).output().expect("it starts");
+    assert!(matches!(output.status.code(), Some(10..=13)), "{output:?}");
+    let text = String::from_utf8(output.stdout).expect("the output is text");
+    let (_, report) = text.split_once("  setup: ").expect(&text);
+    let events = report
+        .lines()
+        .map(str::trim)
+        .filter(|line| line.starts_with(char::is_numeric));
+    events.rev().map(str::to_owned).collect()
+}
+
+#[cfg(mutants)]
+#[test]
+fn a_report_ends_at_the_offence_although_its_rule_is_checked_after_the_run() {
+    for (mutant, actions, event, verdict) in [
+        (
+            "stat-with-the-wrong-mzxid",
+            "at 2s: c1 create /a null\nat 3s: c1 exists /\nat 3s: c1 exists /",
+            "reply to exists / #2",
+            "this reply violates H4",
+        ),
+        (
+            "open-session-refused",
+            "at 2s: disconnect c1 to c1 for 1ms",
+            "refused: session expired",
+            "this reply violates E11",
+        ),
+        (
+            "watch-left-armed",
+            "at 2s: c1 exists /a watching\nat 2.5s: c2 create /a null\nat 3s: c2 set /a null",
+            "watch: data changed /a",
+            "this watch event violates W2",
+        ),
+        (
+            "version-check-ignores-pending-writes",
+            "at 2s: c1 create /a null\n\
+             at 3s: c1 set /a null version 0\nat 3s: c1 set /a null version 0",
+            "applies 1.5",
+            "this transaction violates H1",
+        ),
+        (
+            "one-request-too-many",
+            "knob requests_max = 1\nat 2s: c1 create /a null\nat 2s: c1 create /b null",
+            "logged up to 1.4",
+            "this step violates C7",
+        ),
+    ] {
+        let lines = report_of(mutant, actions);
+        assert!(
+            lines[0].contains(verdict) && lines[1].contains(event),
+            "{lines:#?}"
+        );
+        assert_eq!(lines[0].split(' ').next(), lines[1].split(' ').next());
+    }
+}
+
+#[cfg(mutants)]
+#[test]
+fn a_report_says_why_the_server_refused_the_request() {
+    let actions = concat!(
+        r#"knob throttles = {"closes_stale":false,"connections_max":0,"drops_connects":false,"#,
+        r#""handshake_timeout":null,"large_bytes_max":0,"per_ip_max":0,"wait_max":1}"#,
+        "\nknob requests_max = 1\nat 1s: c1 create /b null\nat 1s: c1 create /throttled-too null",
+        "\nat 2s: c1 create /a null\nat 2s: c1 close"
+    );
+    let lines = report_of("throttle-drops-anything", actions);
+    let reason = lines
+        .iter()
+        .find(|it| it.contains("throttled_op_wait_time"));
+    assert!(
+        reason.is_some_and(|it| it.starts_with("2.") && !it.contains("times since")),
+        "{lines:#?}"
+    );
+}

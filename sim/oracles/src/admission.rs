@@ -21,7 +21,7 @@ pub(crate) fn check_admission(taps: &[Tap], may_throttle: bool) -> Result<(), Vi
             let violation = |rule: Rule, instead: &str| {
                 let (request, error) = (exchange.request.words(), outcome(exchange.error));
                 let seen = format!("{request} was answered with {error}, {instead}");
-                let violation = rule.violated(seen);
+                let violation = rule.violated(seen).by_reply(&exchange);
                 Err(violation.client(tap.client).server(tap.server))
             };
             if is_rejected {

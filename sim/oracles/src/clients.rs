@@ -9,6 +9,7 @@ use crate::timeline::Timeline;
 use crate::violation::Violation;
 use client_core::{ClientError, ClientRequest, EventKind, Response, Ticket, WatchedEvent};
 use sim_model::collections::SortedMap;
+use sim_model::wire::{Frame, Tap};
 use sim_script::names::zxid_name;
 use zk_types::{ErrorCode, Zxid};
 
@@ -267,21 +268,36 @@ impl Watches {
 
     /// Compares the watches with the committed changes. `settled` says that the client is connected
     /// and has received all events.
-    pub fn check(&self, timeline: &Timeline, settled: bool) -> Result<(), Violation> {
+    pub fn check(&self, timeline: &Timeline, taps: &[Tap], settled: bool) -> Result<(), Violation> {
         for watch in self.watches.values() {
-            self.check_watch(timeline, watch, settled)?;
+            self.check_watch(timeline, taps, watch, settled)?;
         }
         for watch in self.persistent.values() {
             watch
-                .check(timeline)
+                .check(timeline, &self.frames(taps))
                 .map_err(|violation| violation.client(self.client))?;
         }
         Ok(())
     }
 
+    /// The frames of this client, oldest first.
+    fn frames<'t>(&self, taps: &'t [Tap]) -> impl Iterator<Item = &'t Frame> + Clone {
+        let own = taps.iter().filter(|tap| tap.client == self.client);
+        own.flat_map(|tap| &tap.frames)
+    }
+
+    /// The last frame that the client had received at a position in the order of events.
+    fn received_at<'t>(&self, taps: &'t [Tap], order: u64) -> Option<&'t Frame> {
+        let earlier = self.frames(taps).filter(|frame| frame.order <= order);
+        earlier
+            .filter(|frame| frame.what.request().is_none())
+            .last()
+    }
+
     fn check_watch(
         &self,
         timeline: &Timeline,
+        taps: &[Tap],
         watch: &Watch,
         settled: bool,
     ) -> Result<(), Violation> {
@@ -297,7 +313,7 @@ impl Watches {
             Rule::WatchFires.excused(UNREADABLE);
             return Ok(());
         }
-        let violation = |rule: Rule, seen: String| {
+        let violation = |rule: Rule, order: Option<u64>, seen: String| {
             let what = format!(
                 "{} watch on {} set at {}: {seen}",
                 if watch.kind == Kind::Children {
@@ -308,7 +324,11 @@ impl Watches {
                 watch.path,
                 zxid_name(watch.set_at)
             );
-            let violation = rule.violated(what).client(self.client);
+            let frame = order.and_then(|order| self.received_at(taps, order));
+            let violation = rule
+                .violated(what)
+                .client(self.client)
+                .by_frame_if_known(frame);
             Err(first.map_or(violation.clone(), |zxid| violation.at(zxid)))
         };
         // While its client was away, a node that did not exist may have come and gone unseen.
@@ -325,8 +345,9 @@ impl Watches {
                 Rule::NoSpuriousEvent.excused(UNREADABLE);
                 Ok(())
             }
-            (Some(_), None) => violation(
+            (Some(fired), None) => violation(
                 Rule::NoSpuriousEvent,
+                Some(fired.order),
                 "it fired although nothing changed".to_owned(),
             ),
             (Some(fired), Some(first)) => {
@@ -344,7 +365,7 @@ impl Watches {
                         stated.map_or_else(String::new, zxid_name),
                         zxid_name(first)
                     );
-                    return violation(Rule::EventOrder, seen);
+                    return violation(Rule::EventOrder, Some(fired.order), seen);
                 }
                 let change = if may_miss_changes {
                     stated.unwrap_or(u64::MAX)
@@ -354,12 +375,13 @@ impl Watches {
                 match self.shown_between(watch.order, fired.order, change) {
                     // The watch was restored without its event, which a later reconnect can still
                     // bring.
-                    Some(zxid) if is_hidden_at_reconnect(first, zxid) => {
+                    Some((_, zxid)) if is_hidden_at_reconnect(first, zxid) => {
                         Rule::EventBeforeReply.excused(UNREADABLE);
                         Ok(())
                     }
-                    Some(zxid) => violation(
+                    Some((order, zxid)) => violation(
                         Rule::EventBeforeReply,
+                        Some(order),
                         format!(
                             "{} was shown before the event of {}",
                             zxid_name(zxid),
@@ -382,6 +404,7 @@ impl Watches {
                 }
                 violation(
                     Rule::WatchFires,
+                    None,
                     format!("{} changed it, and no event came", zxid_name(first)),
                 )
             }
@@ -403,14 +426,14 @@ impl Watches {
         fired.zxid.is_none() && self.watches.values().any(missed_creation)
     }
 
-    /// A zxid at or after `change` that a result showed between two positions.
-    fn shown_between(&self, from: u64, to: u64, change: u64) -> Option<u64> {
+    /// The position and zxid of the first result between two positions that showed `change`.
+    fn shown_between(&self, from: u64, to: u64, change: u64) -> Option<(u64, u64)> {
         let start = self.shown.partition_point(|(order, _)| *order <= from);
         self.shown[start..]
             .iter()
             .take_while(|(order, _)| *order < to)
-            .map(|(_, zxid)| *zxid)
-            .find(|zxid| *zxid >= change)
+            .find(|(_, zxid)| *zxid >= change)
+            .copied()
     }
 }
 

@@ -132,7 +132,7 @@ fn check_replies(
         }
         past.reach(frame.order);
         if let Err(violation) = all[tap].check_frame(&replay.timeline, place, &mut past) {
-            return Ok(Err(violation));
+            return Ok(Err(violation.by_frame(frame)));
         }
     }
     Ok(Ok(()))

@@ -42,7 +42,12 @@ impl Confirmations {
                     && error == 0
                 {
                     let outcome = self.check_sync(sent, frame.order, zxid.cast_unsigned(), cutover);
-                    outcome.map_err(|violation| violation.client(tap.client).server(tap.server))?;
+                    outcome.map_err(|violation| {
+                        violation
+                            .client(tap.client)
+                            .server(tap.server)
+                            .by_frame(frame)
+                    })?;
                 }
             }
         }

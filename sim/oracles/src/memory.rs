@@ -160,17 +160,15 @@ pub(crate) fn check_watch_share(taps: &[Tap], settings: &Settings) -> Result<(),
         }
     };
     for tap in taps {
-        let violation = |seen| {
-            Err(Rule::MemoryShare
-                .violated(seen)
-                .client(tap.client)
-                .server(tap.server))
-        };
         let limit = settings
             .client_memory_limit(tap.server)
             .unwrap_or(usize::MAX);
         let (mut watched, mut restored) = (0, 0);
         for exchange in tap.exchanges().filter(|it| !it.request.is_write()) {
+            let violation = |seen: String| {
+                let violation = Rule::MemoryShare.violated(seen).by_reply(&exchange);
+                Err(violation.client(tap.client).server(tap.server))
+            };
             if exchange.error == code::QUOTA_EXCEEDED {
                 return violation(format!("read {} failed for lack of memory", exchange.xid));
             }

@@ -151,6 +151,7 @@ impl Rule {
             roles: Vec::new(),
             zxids: Vec::new(),
             is_found_afterwards: false,
+            offence: None,
         }
     }
 

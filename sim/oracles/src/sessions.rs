@@ -102,7 +102,8 @@ pub fn check_expiry(
                 );
                 return Err(Rule::NoEarlyExpiry
                     .violated_by(term.server, &what)
-                    .at(expiry.zxid));
+                    .at(expiry.zxid)
+                    .by_step(expiry.time));
             }
         }
     }
@@ -216,7 +217,7 @@ pub(crate) fn check_local_sessions(
         Rule::LocalSession.checked();
         let name = server_name(tap.server);
         let violation = |rule: Rule, seen| {
-            let violation = rule.violated(seen);
+            let violation = rule.violated(seen).by_frame(answered);
             Err(violation.client(tap.client).server(tap.server))
         };
         let is_at_home = home_of(*session) == Some(tap.server);

@@ -1,7 +1,9 @@
 //! A violation of a rule, with the details that explain it.
 
 use crate::rule::Rule;
+use sim_core::internal::Micros;
 use sim_model::collections;
+use sim_model::wire::{Exchange, Frame, FrameKind};
 use sim_script::names::{client_name, server_name};
 use sim_script::scenario::Verdict;
 use std::cmp::Ordering;
@@ -20,6 +22,27 @@ pub struct Violation {
     pub zxids: Vec<u64>,
     /// Whether the check of the whole history has found it, so that the last step is not at fault.
     pub is_found_afterwards: bool,
+    /// Where its report ends, if it was found afterwards. `None` if the final state is at fault.
+    pub offence: Option<Offence>,
+}
+
+/// The moment at which a rule was violated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Offence {
+    pub time: Micros,
+    pub act: Act,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Act {
+    /// A client received the reply with this xid, or else the reply to its handshake.
+    Reply(Option<i32>),
+    /// A client received a watch event.
+    WatchEvent,
+    /// The first server applied the latest of the transactions concerned.
+    Transaction,
+    /// Anything else that a server or client did.
+    Step,
 }
 
 impl Violation {
@@ -36,6 +59,36 @@ impl Violation {
     pub fn at(mut self, zxid: u64) -> Self {
         self.zxids.push(zxid);
         self
+    }
+
+    pub(crate) fn by(mut self, act: Act, time: Micros) -> Self {
+        self.offence = Some(Offence { time, act });
+        self
+    }
+
+    pub(crate) fn by_step(self, time: Micros) -> Self {
+        self.by(Act::Step, time)
+    }
+
+    pub(crate) fn by_reply(self, exchange: &Exchange<'_>) -> Self {
+        self.by(Act::Reply(Some(exchange.xid)), exchange.time)
+    }
+
+    pub(crate) fn by_frame(self, frame: &Frame) -> Self {
+        let act = match frame.what {
+            FrameKind::Reply { xid, .. } => Act::Reply(Some(xid)),
+            FrameKind::Connected { .. } => Act::Reply(None),
+            FrameKind::Event { .. } => Act::WatchEvent,
+            FrameKind::Connect { .. } | FrameKind::Request { .. } => Act::Step,
+        };
+        self.by(act, frame.time)
+    }
+
+    pub(crate) fn by_frame_if_known(self, frame: Option<&Frame>) -> Self {
+        match frame {
+            Some(frame) => self.by_frame(frame),
+            None => self,
+        }
     }
 
     /// The rule's id and name.

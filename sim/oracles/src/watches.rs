@@ -44,6 +44,7 @@ pub fn check(
     connection.history = history;
     let mut waiting = VecDeque::new();
     for (index, frame) in tap.frames.iter().enumerate() {
+        let blame = |violation: Violation| violation.by_frame(frame);
         match &frame.what {
             FrameKind::Request { request, .. } => waiting.push_back((index, request)),
             FrameKind::Reply { zxid, error, .. } => {
@@ -53,13 +54,17 @@ pub fn check(
                 connection.caller = tap.logins.caller(sent);
                 connection.at_most = tap.logins.caller(index);
                 if *zxid > 0 {
-                    connection.on_reply(request, zxid.cast_unsigned(), *error)?;
+                    connection
+                        .on_reply(request, zxid.cast_unsigned(), *error)
+                        .map_err(blame)?;
                 }
             }
             FrameKind::Event { kind, path, zxid } => {
                 let may_replay = matches!(waiting.front(), Some((_, Request::SetWatches(_))));
                 connection.at_most = tap.logins.caller(index);
-                connection.on_event(*kind, path, *zxid, may_replay)?;
+                connection
+                    .on_event(*kind, path, *zxid, may_replay)
+                    .map_err(blame)?;
             }
             FrameKind::Connect { .. } | FrameKind::Connected { .. } => {}
         }

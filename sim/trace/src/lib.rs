@@ -11,6 +11,7 @@
 
 pub mod hash;
 pub mod notes;
+pub mod reasons;
 pub mod replay;
 pub mod shared_list;
 pub mod story;

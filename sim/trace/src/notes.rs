@@ -14,6 +14,7 @@ const NOTES_MAX: usize = 20_000;
 #[derive(Clone, Debug)]
 pub struct Notes {
     kept: Vec<Note>,
+    pub(crate) servers: usize,
     pub transcript: Transcript,
     /// Present if the run is traced.
     pub recorder: Option<Box<Recorder>>,
@@ -23,6 +24,7 @@ impl Notes {
     pub fn new(trace: Tracing, servers: usize, clients: usize) -> Self {
         Notes {
             kept: Vec::new(),
+            servers,
             transcript: Transcript::default(),
             recorder: match trace {
                 Tracing::Off => None,

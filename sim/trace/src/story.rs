@@ -1,6 +1,7 @@
 //! Writes the story of a failed run: the violated rule, and the events that led up to it.
 
 use crate::notes::{Note, Notes};
+use crate::reasons::Concerned;
 use crate::trace::Trace;
 use crate::trace::folding::{folded, last_line};
 use sim_core::internal::Micros;
@@ -12,6 +13,8 @@ use sim_script::options::{Options, Profile};
 const EVENTS_MAX: usize = 6;
 /// How many of them are reserved for faults, which may be long past when a liveness rule fails.
 const FAULTS_MIN: usize = 2;
+/// How many reasons for refusals and closed connections it adds.
+const REASONS_MAX: usize = 2;
 
 pub const RULE_PREFIX: &str = "rule: ";
 pub const COMMAND_PREFIX: &str = "cargo xtask simulate";
@@ -42,9 +45,9 @@ pub fn lines(
         let subjects = [violation.who.clone(), zxids].concat();
         story.push(format!("about: {}", subjects.join(" ")));
     }
-    let notes = relevant(violation, notes.kept()).into_iter();
+    let notes = relevant(violation, notes).into_iter();
     let mut lines = Vec::from_iter(notes.map(|note| (note.time, note.text())));
-    lines.push((now, last_line(violation)));
+    lines.push(last_line(violation, now));
     story.extend(folded(&lines));
     story.push(command(options));
     story
@@ -72,23 +75,28 @@ pub fn command(options: &Options) -> String {
 }
 
 /// The last notes about faults, and about the servers and clients concerned, in order.
-fn relevant<'n>(violation: &Violation, notes: &'n [Note]) -> Vec<&'n Note> {
+fn relevant<'n>(violation: &Violation, notes: &'n Notes) -> Vec<&'n Note> {
+    let concerned = Concerned::new(violation, notes.servers, None);
+    let end = violation.offence.map_or(Micros::MAX, |it| it.time);
     let mut last = Vec::new();
-    let mut others = 0;
-    for note in notes.iter().rev() {
+    let (mut others, mut reasons) = (0, 0);
+    for note in notes.kept().iter().rev().skip_while(|note| note.time > end) {
         // If the violation names no machine, skip the clients (`c1`, ...): they reconnect
         // constantly during an outage.
         let is_concerned = note.who == "all"
             || violation.who.contains(&note.who)
             || violation.who.is_empty() && !note.who.starts_with('c');
-        if note.who == "fault" {
+        let has_room = last.len() < EVENTS_MAX + reasons;
+        if reasons < REASONS_MAX && concerned.is_reason(&note.who, &note.what) {
             last.push(note);
-        } else if is_concerned && others < EVENTS_MAX - FAULTS_MIN {
+            reasons += 1;
+        } else if has_room && note.who == "fault" {
+            last.push(note);
+        } else if has_room && is_concerned && others < EVENTS_MAX - FAULTS_MIN {
             last.push(note);
             others += 1;
         }
     }
-    last.truncate(EVENTS_MAX);
     last.reverse();
     last
 }

@@ -8,6 +8,7 @@ mod finish;
 pub(crate) mod folding;
 mod frames;
 mod highlights;
+mod offence;
 mod recorder;
 mod relevance;
 mod state;
@@ -91,7 +92,7 @@ pub enum LaneKind {
 pub struct TraceEvent {
     /// True time, in microseconds since the run began.
     pub time: u64,
-    /// The number of the run's step.
+    /// The number of the run's step. A violation that is found afterwards has the offending one.
     pub step: u64,
     pub lane: LaneId,
     pub kind: Kind,

@@ -1,5 +1,6 @@
 //! Formats a server's notices (log events) for the report of a failed run. Each text follows the
-//! server's name. A notice without a short form here shows its own sentence.
+//! server's name. A notice without a short form here shows its own sentence. Reports recognise
+//! the reasons for refusals by their first words, which [`sim_trace::reasons`] lists.
 #![expect(
     clippy::wildcard_enum_match_arm,
     reason = "the enums are non-exhaustive"
@@ -64,11 +65,15 @@ fn client_notice_text(notice: &Notice) -> String {
             format!("refused {ip}: {open} connections are open")
         }
         Notice::ClientClosed { ip, why } => match why {
-            Unserved::Ahead { .. } => format!("disconnected {ip}, which has seen a later zxid"),
-            Unserved::Length { length, .. } => {
-                format!("disconnected {ip} for a frame of {length} bytes")
+            Unserved::Ahead { seen, applied } => format!(
+                "disconnected {ip}, which has seen a later zxid: {}, ahead of {}",
+                zxid_name(seen.0),
+                zxid_name(applied.0)
+            ),
+            Unserved::Length { length, limit } => {
+                format!("disconnected {ip} for a frame of {length} bytes: the limit is {limit}")
             }
-            _ => format!("disconnected {ip}"),
+            _ => notice.to_string(),
         },
         Notice::ClientAuthFailed { ip, what } => match what {
             Unproven::Packet => format!("rejected the credentials of {ip}"),
@@ -166,8 +171,8 @@ fn memory_text(pressure: &MemoryPressure) -> String {
         MemoryPressure::WritesRefused { server } => {
             format!("rejects writes at the memory limit of s{server}")
         }
-        MemoryPressure::Disconnected { bytes, .. } => {
-            format!("disconnects a client that holds {bytes} bytes")
+        MemoryPressure::Disconnected { bytes, ip, .. } => {
+            format!("disconnects a client that holds {bytes} bytes, at {ip}, to free memory")
         }
         _ => Notice::Memory(*pressure).to_string(),
     }
@@ -199,4 +204,50 @@ fn names(servers: &[ServerId]) -> String {
     }
     let names: Vec<String> = servers.iter().map(|id| format!("s{id}")).collect();
     names.join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use replica::{HoldFailure, RefusalReason};
+    use sim_trace::reasons::{Topic, topic};
+
+    #[test]
+    fn reports_recognise_the_reasons_for_refusals_and_closes() {
+        let ip = [10, 0, 0, 4].into();
+        for notice in [
+            Notice::ConnectionRefused { ip, open: 1 },
+            Notice::ClientClosed {
+                ip,
+                why: Unserved::Length {
+                    length: 2,
+                    limit: 1,
+                },
+            },
+            Notice::ClientAuthFailed {
+                ip,
+                what: Unproven::Sasl,
+            },
+            Notice::ConnectionsClosed {
+                connections: 1,
+                why: HoldFailure::Timeout,
+            },
+            Notice::Refused {
+                ip: Some(ip),
+                session: None,
+                path: None,
+                why: RefusalReason::Stale,
+            },
+        ] {
+            assert_eq!(
+                topic(&notice_text(&notice)),
+                Some(Topic::Client),
+                "{notice}"
+            );
+        }
+        let full = MemoryPressure::WritesRefused {
+            server: ServerId(1),
+        };
+        assert_eq!(topic(&memory_text(&full)), Some(Topic::Quota));
+    }
 }

@@ -10,7 +10,7 @@ use crate::observation::{Client, Server};
 use crate::rule::Rule;
 use crate::sessions::{Lifetimes, LocalServers, Move, handshakes};
 use crate::timeline::Timeline;
-use crate::violation::Violation;
+use crate::violation::{Act, Violation};
 use crate::watches::{AtEnd, History};
 use crate::{history, memory, sessions, watches};
 use sim_core::internal::Micros;
@@ -56,7 +56,31 @@ impl Oracles {
         end: &RunEnd<'_, impl Client>,
         hosts: &[impl Server],
     ) -> Result<(), Violation> {
-        let (taps, settings) = (end.taps, &self.service.settings);
+        let timeline = self
+            .check_history(end.taps, end.moves, hosts)
+            .map_err(|violation| self.blame_transaction(violation))?;
+        self.check_watches(&timeline, end, hosts)?;
+        for (server, host) in hosts.iter().enumerate() {
+            if !end.has_recovered {
+                Rule::FinalTree.excused(STOPPED);
+            } else if self.divergence.is_wrong(server) {
+                Rule::FinalTree.excused(
+                    "because the server misapplied a write, and no majority can correct it",
+                );
+            } else {
+                check_final_tree(server, host, &timeline)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn check_history(
+        &self,
+        taps: &[Tap],
+        moves: &[Move],
+        hosts: &[impl Server],
+    ) -> Result<Timeline, Violation> {
+        let settings = &self.service.settings;
         check_admission(taps, settings.throttles.wait_max > 0)?;
         let writes = Writes::collect(taps);
         let timeline = history::check(&self.ledger, taps, &writes, settings.locality)?;
@@ -72,26 +96,25 @@ impl Oracles {
             cross_check(&timeline, taps)?;
         }
         self.confirmations.check_syncs(taps, self.ledger.cutover)?;
-        sessions::check_moves(&timeline, end.moves)?;
+        sessions::check_moves(&timeline, moves)?;
         self.check_sessions(&timeline, taps, &writes, hosts)?;
         self.service.check_reaping(&timeline)?;
         self.quota_notices.check(&timeline)?;
         self.service
             .check_requests_in_progress(&timeline, |zxid| self.first_proposed_at(zxid))?;
         memory::check_watch_share(taps, settings)?;
-        self.check_watches(&timeline, end, hosts)?;
-        for (server, host) in hosts.iter().enumerate() {
-            if !end.has_recovered {
-                Rule::FinalTree.excused(STOPPED);
-            } else if self.divergence.is_wrong(server) {
-                Rule::FinalTree.excused(
-                    "because the server misapplied a write, and no majority can correct it",
-                );
-            } else {
-                check_final_tree(server, host, &timeline)?;
-            }
+        Ok(timeline)
+    }
+
+    /// Unless the check has blamed a reply or a step, the last transaction that it names is at fault.
+    fn blame_transaction(&self, violation: Violation) -> Violation {
+        if violation.offence.is_none()
+            && let Some(&zxid) = violation.zxids.iter().max()
+            && let Some(time) = self.first_applied_at(zxid)
+        {
+            return violation.by(Act::Transaction, time);
         }
-        Ok(())
+        violation
     }
 
     fn first_applied_at(&self, zxid: u64) -> Option<Micros> {
@@ -180,7 +203,7 @@ impl Oracles {
         for client in end.clients {
             client
                 .watches()
-                .check(timeline, open_tap(client).is_some())?;
+                .check(timeline, end.taps, open_tap(client).is_some())?;
             if let (Some(_), Some(members)) = (open_tap(client), timeline.last.node(CONFIG)) {
                 client.check_members(members.mzxid)?;
             }

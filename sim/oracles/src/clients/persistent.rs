@@ -7,6 +7,7 @@ use crate::timeline::Timeline;
 use crate::violation::Violation;
 use client_core::{AddWatchMode, EventKind};
 use sim_model::model::{EffectKind, split};
+use sim_model::wire::{Frame, FrameKind};
 use sim_script::names::zxid_name;
 use smol_str::SmolStr;
 
@@ -15,6 +16,19 @@ pub(super) struct Event {
     pub(super) zxid: u64,
     pub(super) kind: EventKind,
     pub(super) path: SmolStr,
+}
+
+impl Event {
+    fn is_in(&self, frame: &Frame) -> bool {
+        matches!(&frame.what, FrameKind::Event { path, zxid, .. }
+            if *path == self.path && zxid.cast_unsigned() == self.zxid)
+    }
+
+    fn is_due_before(&self, frame: &Frame) -> bool {
+        let own = self.zxid.cast_signed();
+        matches!(frame.what, FrameKind::Reply { xid, zxid, .. } if xid > 0 && zxid >= own)
+            || matches!(frame.what, FrameKind::Event { zxid, .. } if zxid > own)
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -89,7 +103,17 @@ impl PersistentWatch {
             .filter(|_| self.state == State::Active)
     }
 
-    pub(super) fn check(&self, timeline: &Timeline) -> Result<(), Violation> {
+    /// `frames` are those of the client. They only show where a report ends.
+    pub(super) fn check<'t>(
+        &self,
+        timeline: &Timeline,
+        frames: &(impl Iterator<Item = &'t Frame> + Clone),
+    ) -> Result<(), Violation> {
+        let violation = |what, event: &Event| {
+            let sent = frames.clone().filter(|frame| event.is_in(frame)).last();
+            let frame = sent.or_else(|| frames.clone().find(|frame| event.is_due_before(frame)));
+            self.violation(what, event).by_frame_if_known(frame)
+        };
         for interval in &self.intervals {
             let last = interval
                 .events
@@ -104,13 +128,13 @@ impl PersistentWatch {
                 } else if timeline.is_hidden(&change.path, change.zxid) {
                     Rule::PersistentDelivery.excused(super::UNREADABLE);
                 } else if let Some(stale) = delivered.next_if(|event| event.zxid < change.zxid) {
-                    return Err(self.violation("got an extra", stale));
+                    return Err(violation("got an extra", stale));
                 } else if change.zxid <= interval.through || delivered.peek().is_some() {
-                    return Err(self.violation("missed an", change));
+                    return Err(violation("missed an", change));
                 }
             }
             if let Some(extra) = delivered.next() {
-                return Err(self.violation("got an extra", extra));
+                return Err(violation("got an extra", extra));
             }
         }
         Ok(())

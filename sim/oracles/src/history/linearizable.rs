@@ -46,7 +46,10 @@ pub(crate) fn reads_are_linearizable(taps: &[Tap], first: u64) -> Result<(), Vio
                     zxid_name(zxid),
                     zxid_name(seen_when_sent)
                 );
-                let violation = Rule::LinearizableReads.violated(seen).client(tap.client);
+                let violation = Rule::LinearizableReads
+                    .violated(seen)
+                    .by_frame(frame)
+                    .client(tap.client);
                 return Err(violation.server(tap.server).at(zxid).at(seen_when_sent));
             }
         }

@@ -11,7 +11,7 @@ use sim_model::collections::{SortedMap, SortedSet};
 use sim_model::describe::outcome;
 use sim_model::model::code;
 use sim_model::txn::Change;
-use sim_model::wire::{FrameKind, Request, Tap};
+use sim_model::wire::{Frame, FrameKind, Request, Tap};
 use sim_script::names::zxid_name;
 use std::cmp::Reverse;
 use std::collections::binary_heap::{BinaryHeap, PeekMut};
@@ -62,7 +62,7 @@ pub(super) fn at_most_once(timeline: &Timeline, writes: &Writes<'_>) -> Result<(
                     "request {cxid} of session {session:#x} took effect again at {}",
                     zxid_name(zxid)
                 );
-                return Err(Rule::AtMostOnce.violated(seen).at(zxid));
+                return Err(Rule::AtMostOnce.violated(seen).at(same[0].1).at(zxid));
             }
         }
     }
@@ -129,23 +129,26 @@ pub(super) fn failed_writes_change_nothing(
             let error = failure(exchange.request, exchange.error, exchange.body);
             if error != 0 && writes.of(session, exchange.xid).len() == 1 {
                 Rule::FailedWrite.checked();
-                failed.insert((session, exchange.xid), (tap, exchange.request, error));
+                failed.insert((session, exchange.xid), (tap, exchange, error));
             }
         }
     }
     let entries = timeline.moments.iter().filter(|it| !it.effects.is_empty());
     for entry in entries.filter_map(|moment| moment.entry.as_ref()) {
         let closes_session = matches!(entry.change, Change::CloseSession { .. });
-        if let Some((tap, request, error)) = failed.get(&(entry.session, entry.cxid))
+        if let Some((tap, exchange, error)) = failed.get(&(entry.session, entry.cxid))
             && !closes_session
         {
-            let (request, zxid) = (request.words(), zxid_name(entry.zxid));
+            let (request, zxid) = (exchange.request.words(), zxid_name(entry.zxid));
             let seen = format!(
                 "{request} failed with {}, and took effect at {zxid}",
                 outcome(*error)
             );
             let violation = Rule::FailedWrite.violated(seen).client(tap.client);
-            return Err(violation.server(tap.server).at(entry.zxid));
+            return Err(violation
+                .server(tap.server)
+                .at(entry.zxid)
+                .by_reply(exchange));
         }
     }
     Ok(())
@@ -170,7 +173,7 @@ pub(super) fn own_writes_are_seen(timeline: &Timeline, taps: &[Tap]) -> Result<(
             continue;
         };
         let last_write = last_write.entry(session).or_default();
-        if let Some((xid, shown)) = first_read(tap)
+        if let Some((reply, xid, shown)) = first_read(tap)
             .filter(|_| *last_write > 0)
             .inspect(|_| Rule::ReadYourWrites.checked())
             && shown < *last_write
@@ -186,7 +189,8 @@ pub(super) fn own_writes_are_seen(timeline: &Timeline, taps: &[Tap]) -> Result<(
                 .client(tap.client)
                 .server(tap.server)
                 .at(shown)
-                .at(*last_write));
+                .at(*last_write)
+                .by_frame(reply));
         }
         let writes = tap.frames.iter().filter_map(|frame| {
             let request = frame.what.request()?;
@@ -198,8 +202,8 @@ pub(super) fn own_writes_are_seen(timeline: &Timeline, taps: &[Tap]) -> Result<(
     Ok(())
 }
 
-/// The first answered read on a connection, and the zxid of the shown state.
-fn first_read(tap: &Tap) -> Option<(i32, u64)> {
+/// The first reply to a read on a connection, its xid, and the zxid of the shown state.
+fn first_read(tap: &Tap) -> Option<(&Frame, i32, u64)> {
     let mut reads = SortedSet::new();
     tap.frames.iter().find_map(|frame| {
         if let Some((
@@ -216,7 +220,7 @@ fn first_read(tap: &Tap) -> Option<(i32, u64)> {
             && *error != code::THROTTLED
             && reads.contains(xid)
         {
-            return Some((*xid, zxid.cast_unsigned()));
+            return Some((frame, *xid, zxid.cast_unsigned()));
         }
         None
     })

@@ -185,7 +185,9 @@ impl Service {
                     "closed a connection at {} ms without answering its handshake",
                     close.time / 1_000
                 );
-                return Err(connection.violation(Rule::CloseCause, &what));
+                return Err(connection
+                    .violation(Rule::CloseCause, &what)
+                    .by_step(close.time));
             }
             let was_held = !connection.leader_losses.is_empty();
             let rule = if was_held {
@@ -202,7 +204,7 @@ impl Service {
                     "closed the connection of a live session at {} ms",
                     close.time / 1_000
                 );
-                return Err(connection.violation(rule, &what));
+                return Err(connection.violation(rule, &what).by_step(close.time));
             }
         }
         Ok(())

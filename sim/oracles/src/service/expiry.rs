@@ -173,7 +173,10 @@ impl Service {
                     "expired session {id:#x} {waited} ms after {event}, but had to wait {} ms",
                     wait / 1_000
                 );
-                Err(rule.violated_by(term.server, &what).at(expiry.zxid))
+                Err(rule
+                    .violated_by(term.server, &what)
+                    .at(expiry.zxid)
+                    .by_step(expiry.time))
             };
             let Some(session) = self.sessions.get(&expiry.session) else {
                 continue;

@@ -415,13 +415,12 @@ impl Service {
             if limit > 0 && used * 2 > limit {
                 Rule::RequestLimit.checked();
                 if used > limit {
-                    let time = writes[writes.len() - 1].proposed / 1_000;
-                    return Err(Rule::RequestLimit.violated_by(
-                        server,
-                        &format!(
-                            "had {used} {what} in progress at {time} ms; the limit is {limit}"
-                        ),
-                    ));
+                    let time = writes[writes.len() - 1].proposed;
+                    let what = format!(
+                        "had {used} {what} in progress at {} ms; the limit is {limit}",
+                        time / 1_000
+                    );
+                    return Err(Rule::RequestLimit.violated_by(server, &what).by_step(time));
                 }
             }
         }

@@ -106,7 +106,9 @@ impl Service {
             noticed / 1_000,
             expired / 1_000
         );
-        Err(connection.violation(Rule::OneHolder, &what))
+        Err(connection
+            .violation(Rule::OneHolder, &what)
+            .by_step(expired.max(*sent)))
     }
 
     fn check_time_to_move(
@@ -155,7 +157,9 @@ impl Service {
             timeout / 1_000,
             expired / 1_000
         );
-        Err(connection.violation(Rule::TimeToMove, &what))
+        Err(connection
+            .violation(Rule::TimeToMove, &what)
+            .by_step(expired.max(given_up)))
     }
 
     /// Adds up each session's silence across terms. Only the time between close idle moments of one

@@ -49,7 +49,8 @@ impl Service {
                     let what = format!("has not deleted {path}, which was due before its election");
                     return Err(Rule::ContainerDeleted
                         .violated_by(after.leader, &what)
-                        .at(after.applied));
+                        .at(after.applied)
+                        .by_step(after.time));
                 }
             }
         }
@@ -97,7 +98,8 @@ impl Service {
                     );
                     return Err(Rule::ContainerDeleted
                         .violated_by(moment.leader, &what)
-                        .at(moment.applied));
+                        .at(moment.applied)
+                        .by_step(moment.time));
                 }
             }
         }

@@ -3,7 +3,7 @@
 
 use crate::rule::Rule;
 use crate::sessions::Lifetimes;
-use crate::violation::Violation;
+use crate::violation::{Act, Violation};
 use sim_core::internal::Micros;
 use sim_model::collections::SortedMap;
 use sim_model::wire::{FrameKind, Tap};
@@ -150,7 +150,8 @@ impl Handshake<'_> {
         Err(rule
             .violated(seen)
             .client(self.tap.client)
-            .server(self.tap.server))
+            .server(self.tap.server)
+            .by(Act::Reply(None), self.answered_at))
     }
 }
 

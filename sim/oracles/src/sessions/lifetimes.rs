@@ -146,7 +146,8 @@ impl Lifetimes {
                     return Err(Rule::SessionError
                         .violated(seen)
                         .client(tap.client)
-                        .server(tap.server));
+                        .server(tap.server)
+                        .by_reply(&exchange));
                 }
             }
         }

@@ -25,9 +25,11 @@ impl Recorder {
         let named = violation.who.iter().find_map(|name| self.trace.lane(name));
         let lane = named.unwrap_or_else(|| self.actor());
         let words = format!("{}: {}", violation.rule, violation.seen);
+        let step = self.trace.offence(violation).map(|(_, event)| event.step);
         let id = self.push(lane, Kind::Violation, words);
         let event = self.event(id);
         event.causes = causes;
+        event.step = step.unwrap_or(event.step);
         let zxids = (violation.zxids.iter().min(), violation.zxids.iter().max());
         if let (Some(first), Some(last)) = zxids {
             event.zxids = Some((*first, *last));

@@ -2,14 +2,19 @@
 
 use super::clock;
 use sim_core::internal::Micros;
-use sim_oracles::violation::Violation;
+use sim_oracles::violation::{Act, Violation};
 
-pub(crate) fn last_line(violation: &Violation) -> String {
-    let rule = violation.short();
-    match violation.is_found_afterwards {
-        true => format!("the run ends, and its history violates {rule}"),
-        false => format!("this step violates {rule}"),
-    }
+/// The line that names the rule, in a run that stopped at `end`.
+pub(crate) fn last_line(violation: &Violation, end: Micros) -> (Micros, String) {
+    let culprit = match violation.offence.map(|it| it.act) {
+        Some(Act::Reply(_)) => "this reply",
+        Some(Act::WatchEvent) => "this watch event",
+        Some(Act::Transaction) => "this transaction",
+        None if violation.is_found_afterwards => "the run ends, and its history",
+        Some(Act::Step) | None => "this step",
+    };
+    let time = violation.offence.map_or(end, |it| it.time);
+    (time, format!("{culprit} violates {}", violation.short()))
 }
 
 /// Prints lines with their times. Of identical lines it keeps the last, with their number.

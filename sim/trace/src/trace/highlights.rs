@@ -16,7 +16,7 @@ const TOPIC_MAX: usize = 3;
 
 impl Trace {
     /// A line for each main cause of the violation, and for the last events of the servers,
-    /// sessions, znodes and files that it names. The last lines are the failing step.
+    /// sessions, znodes and files that it names. The last lines are the offending reply or step.
     pub(crate) fn highlights(&self, violation: &Violation) -> Vec<String> {
         let Some(broken) = self.violation.and_then(|id| self.event(id)) else {
             return Vec::new();
@@ -26,14 +26,16 @@ impl Trace {
             .causes
             .last()
             .filter(|_| violation.is_found_afterwards);
-        let end = last_cause.map_or(self.end() - 1, |id| id + 1);
+        let offence = self.offence(violation);
+        let last = offence.map(|(id, _)| id).or(last_cause.copied());
+        let end = last.map_or(self.end() - 1, |id| id + 1);
         let who = violation.who.iter().map(String::as_str);
         let words: BTreeSet<&str> = names(&violation.seen).chain(who).collect();
         let mut lanes: BTreeSet<LaneId> = words.iter().filter_map(|it| self.lane(it)).collect();
         lanes.insert(broken.lane);
 
-        let direct = broken.causes.iter().rev().take(DIRECT_CAUSES_MAX);
-        let mut chosen: BTreeSet<EventId> = direct.copied().collect();
+        let direct = broken.causes.iter().rev().filter(|id| **id < end);
+        let mut chosen: BTreeSet<EventId> = direct.take(DIRECT_CAUSES_MAX).copied().collect();
         let mut add = |is_of_topic: &dyn Fn(&TraceEvent) -> bool| {
             let earlier = (self.first..end).rev();
             let found = earlier.filter(|id| self.event(*id).is_some_and(is_of_topic));
@@ -50,6 +52,7 @@ impl Trace {
                     .any(|it| words.contains(it.as_str()))
         });
         add(&|event| !violation.is_found_afterwards && event.step == broken.step);
+        add(&self.reason_filter(violation, &lanes, end));
         // Messages put the names of files in backticks.
         let files: Vec<&str> = violation.seen.split('`').skip(1).step_by(2).collect();
         if !files.is_empty() {
@@ -79,11 +82,11 @@ impl Trace {
         }
         let events = chosen.into_iter().filter_map(|id| self.event(id));
         let mut lines = Vec::from_iter(events.map(|event| (event.time, self.label(event))));
-        lines.push((broken.time, last_line(violation)));
+        lines.push(last_line(violation, broken.time));
         folded(&lines)
     }
 
-    fn is_reply(&self, event: &TraceEvent) -> bool {
+    pub(super) fn is_reply(&self, event: &TraceEvent) -> bool {
         event.kind == Kind::Received && self.is_client(event.lane) && !event.is_heartbeat()
     }
 }

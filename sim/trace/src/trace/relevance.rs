@@ -38,7 +38,9 @@ impl Trace {
         };
         for server in lanes.into_iter().filter(|lane| !self.is_client(*lane)) {
             let changes = self.numbered().rev();
-            let changes = changes.filter(|(id, event)| *id < end && self.changes(event, server));
+            let changes = changes.filter(|(id, event)| {
+                *id < end && event.step <= violation.step && self.changes(event, server)
+            });
             let (during, before): (Vec<_>, Vec<_>) =
                 changes.map(|(id, _)| id).partition(|id| *id > start);
             events.extend(during);

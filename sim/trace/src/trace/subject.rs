@@ -5,7 +5,7 @@ use super::relevance::names;
 use super::{EventId, Kind, LaneId, LaneKind, Trace, TraceEvent};
 use sim_model::collections::SortedMap;
 use sim_oracles::rule::Family;
-use sim_oracles::violation::Violation;
+use sim_oracles::violation::{Act, Violation};
 use std::collections::BTreeSet;
 
 /// The greatest number of events per lane that count as causes of a violation.
@@ -23,6 +23,8 @@ struct Subject<'a> {
     violation: &'a Violation,
     words: BTreeSet<&'a str>,
     named: BTreeSet<LaneId>,
+    /// The event at fault, if the violation was found afterwards.
+    offence: Option<(EventId, &'a TraceEvent)>,
 }
 
 pub(super) fn causes(
@@ -38,13 +40,17 @@ pub(super) fn causes(
         violation,
         named: named.filter_map(|name| trace.lane(name)).collect(),
         words,
+        offence: trace.offence(violation),
     };
     let lanes = (0..).zip(&trace.lanes);
     let servers = lanes.filter(|(_, lane)| lane.kind == LaneKind::Server);
     let servers: Vec<LaneId> = servers.map(|(number, _)| number).collect();
     let mut lanes = subject.named.clone();
     if violation.who.is_empty() {
-        lanes.extend(&servers);
+        match subject.offence {
+            Some((_, event)) => lanes.extend([event.lane]),
+            None => lanes.extend(&servers),
+        }
     }
     let recent = lanes.into_iter().flat_map(|lane| subject.recent(lane));
     let mut causes: BTreeSet<EventId> = recent.collect();
@@ -55,6 +61,10 @@ pub(super) fn causes(
     for zxid in subject.writes(origins) {
         causes.extend(subject.proposal(zxid, origins.get(&zxid)));
     }
+    // A step can leave no event, and its neighbour in time is not a cause.
+    let time = violation.offence.map(|it| it.time);
+    let offence = subject.offence.filter(|(_, it)| Some(it.time) == time);
+    causes.extend(offence.map(|(id, _)| id));
     if causes.is_empty() {
         let last = |lane| subject.latest_first(lane).next();
         causes.extend(servers.into_iter().filter_map(last).map(|(id, _)| id));
@@ -68,7 +78,9 @@ impl Subject<'_> {
         // The clients' history is checked after the run, whose last step has no bearing on it.
         let last = self.trace.events.last();
         let last = last.filter(|_| !self.violation.is_found_afterwards);
-        let step = last.map(|event| event.step);
+        let is_step = self.violation.offence.is_some_and(|it| it.act == Act::Step);
+        let offence = self.offence.filter(|_| is_step).map(|(_, event)| event);
+        let step = offence.or(last).map(|event| event.step);
         let events = || self.latest_first(lane);
         let best = events().map(|(_, event)| self.matches(event)).max();
         let best = best.filter(|matches| *matches > 0);
@@ -92,12 +104,13 @@ impl Subject<'_> {
         }
         let change = self.violation.zxids.iter().max();
         let received = || {
-            self.latest_first(client).filter(|(_, event)| {
+            self.of_whole_run(client).filter(|(_, event)| {
                 event.kind == Kind::Received && self.names_path(event.path.as_deref())
             })
         };
-        let Some((set, _)) = received().find(|(_, reply)| {
-            names(&reply.words).any(|word| matches!(word, "watching" | "addWatch"))
+        let Some((set, _)) = received().find(|(id, reply)| {
+            self.is_in_time(*id)
+                && names(&reply.words).any(|word| matches!(word, "watching" | "addWatch"))
                 && change
                     .zip(reply.zxids)
                     .is_none_or(|(change, (_, at))| at < *change)
@@ -140,8 +153,18 @@ impl Subject<'_> {
             .collect()
     }
 
-    /// A lane's events, without heartbeats, disk operations and the traffic of other clients.
+    fn is_in_time(&self, id: EventId) -> bool {
+        self.offence.is_none_or(|(last, _)| id <= last)
+    }
+
+    /// A lane's events up to the offending one.
     fn latest_first(&self, lane: LaneId) -> impl Iterator<Item = (EventId, &TraceEvent)> {
+        self.of_whole_run(lane)
+            .filter(|(id, _)| self.is_in_time(*id))
+    }
+
+    /// A lane's events, without heartbeats, disk operations and the traffic of other clients.
+    fn of_whole_run(&self, lane: LaneId) -> impl Iterator<Item = (EventId, &TraceEvent)> {
         self.trace.numbered().rev().filter(move |(_, event)| {
             let is_other = |peer| self.trace.is_client(peer) && !self.named.contains(&peer);
             event.lane == lane

@@ -185,7 +185,8 @@ fn delta_encode(numbers: impl Iterator<Item = u64>) -> Vec<u64> {
     let mut before = 0;
     numbers
         .map(|number| {
-            let step = number - before;
+            // Only the last can be smaller: a violation that names an earlier step.
+            let step = number.saturating_sub(before);
             before = number;
             step
         })
