@@ -26,6 +26,7 @@ pub enum PeerMessage {
         has_moved: bool,
     },
     FollowerInfo {
+        accepted: u32,
         standing: VoterState,
     },
     LeaderInfo {
@@ -196,12 +197,10 @@ fn handshake(bytes: &mut Bytes<'_>) -> Result<PeerMessage, Malformed> {
 
 fn message(bytes: &mut Bytes<'_>) -> Result<PeerMessage, Malformed> {
     Ok(match bytes.number()? {
-        0 => {
-            let _accepted_epoch = epoch(bytes)?;
-            PeerMessage::FollowerInfo {
-                standing: standing(bytes)?,
-            }
-        }
+        0 => PeerMessage::FollowerInfo {
+            accepted: epoch(bytes)?,
+            standing: standing(bytes)?,
+        },
         1 => PeerMessage::LeaderInfo {
             epoch: epoch(bytes)?,
         },

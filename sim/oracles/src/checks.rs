@@ -11,7 +11,7 @@ mod links;
 mod migration;
 mod mistakes;
 mod operator;
-mod reconfig;
+pub(crate) mod reconfig;
 mod scrubbing;
 mod snapshots;
 pub mod views;

@@ -14,6 +14,7 @@ mod processes;
 mod progress;
 mod quorums;
 mod stability;
+mod syncs;
 mod timeouts;
 
 use self::disk_wait::DiskWait;
@@ -43,7 +44,7 @@ pub(crate) struct Links {
     server: usize,
     pub(crate) limits: Limits,
     clock: Clock,
-    now: Micros,
+    pub(crate) now: Micros,
     links: Vec<Link>,
     processes: Processes,
     /// Accepted connections that come from no server, and whether each is still open.
@@ -97,6 +98,8 @@ struct StepEvents {
     /// Whether the server reported a reason to close links that another rule verifies.
     has_reported_cause: bool,
     was_readmitted: bool,
+    /// The learners that were sent READMITTED, each with the last record before it connected.
+    readmissions: Vec<(usize, u64)>,
     /// The learners that were not ready for a reconfiguration until a message of this step.
     unready: Servers,
     /// The learners that were offered a snapshot, with their last record of each epoch.
@@ -178,18 +181,33 @@ impl Links {
         }
         let messages = link.read(bytes, self.now);
         for message in &messages {
-            link.flaw = link.flaw.take().or_else(|| link.flaw_of(message));
-            if let PeerMessage::FollowerInfo { .. } = message {
-                self.informed |= bit(peer);
-                link.last_before_info = self.last;
-                link.may_be_held = self.processes.may_hold(peer, self.now);
-            } else if let PeerMessage::Ack { .. } = message {
-                self.locked_out.remove(&peer);
-            }
-            self.step.was_readmitted |= *message == PeerMessage::Readmitted;
-            link.record(message, self.now, 0);
+            self.on_message(index, message);
         }
         messages
+    }
+
+    #[expect(clippy::wildcard_enum_match_arm, reason = "no rule needs the others")]
+    fn on_message(&mut self, index: usize, message: &PeerMessage) {
+        let link = &mut self.links[index];
+        link.flaw = link.flaw.take().or_else(|| link.flaw_of(message));
+        link.record(message, self.now, 0);
+        match *message {
+            PeerMessage::FollowerInfo { .. } => {
+                self.informed |= bit(link.peer);
+                link.last_before_info = self.last;
+                link.may_be_held = self.processes.may_hold(link.peer, self.now);
+            }
+            PeerMessage::AckEpoch { .. } | PeerMessage::SnapDone { .. } => {
+                link.committed_before_plan = self.committed;
+            }
+            PeerMessage::Ack { .. } => {
+                self.locked_out.remove(&link.peer);
+            }
+            PeerMessage::Readmitted => self.step.was_readmitted = true,
+            PeerMessage::Sync { serial } => self.on_sync_read(index, serial),
+            PeerMessage::SyncDone { serial } => self.on_sync_done_read(index, serial),
+            _ => {}
+        }
     }
 
     /// Checks a message that is about to leave as event number `order`.
@@ -228,7 +246,9 @@ impl Links {
                     },
                 )?;
             }
-            PeerMessage::Readmitted => self.check_readmission(link, quorums)?,
+            PeerMessage::Readmitted => self.step.readmissions.push((peer, link.last_before_info)),
+            PeerMessage::NewLeader { .. } => self.check_caught_up(link)?,
+            PeerMessage::Sync { serial } => self.on_sync_sent(*serial),
             PeerMessage::SyncDone { serial } => self.check_sync(link, *serial, quorums)?,
             _ => {}
         }
@@ -310,7 +330,9 @@ impl Links {
                 self.pinned_bytes_max = 0;
                 self.dials = SortedMap::new();
             }
-            Notice::Protocol(Note::LockedOut { learner }) if self.leads() => {
+            Notice::Protocol(Note::LockedOut { learner })
+                if self.is_locked_out(index_of(*learner)) =>
+            {
                 self.locked_out
                     .entry(index_of(*learner))
                     .or_insert(self.now);
@@ -362,6 +384,7 @@ impl Links {
         for link in self.links.iter_mut().filter(|link| link.is_learner) {
             link.on_commit_point(zab.committed.0, self.now);
         }
+        self.check_readmissions(zab, quorums)?;
         self.check_commit(zab, quorums)?;
         if zab.role == Role::Looking && zab.vote.is_some() {
             self.check_eligibility(zab, quorums)?;

@@ -220,6 +220,12 @@ impl QuorumModel {
         &self.rules_by_version[&version]
     }
 
+    /// The voters and observers of a logged configuration.
+    pub(crate) fn servers_of(&self, version: u64) -> Servers {
+        let members = self.members[&version].iter();
+        members.fold(0, |set, (id, _)| set | bit(index_of(id)))
+    }
+
     /// The rule of the first configuration files.
     pub(crate) fn listed(&self) -> &QuorumRule {
         self.rule(0)

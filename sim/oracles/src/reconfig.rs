@@ -2,6 +2,8 @@
 //! a request is refused only for a true cause.
 
 use crate::checks::Oracles;
+use crate::checks::reconfig::Preparation;
+use crate::quorum_model::QuorumRule;
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_model::collections::SortedSet;
@@ -22,6 +24,8 @@ pub struct ReconfigOracle {
     replaced: SortedSet<u64>,
     /// The lists that reconfigurations have put in force, oldest first.
     history: Vec<Membership>,
+    /// An undisturbed preparation, and the requests of which one must have caused it.
+    prepared: Option<(Preparation, Vec<usize>)>,
 }
 
 /// A request that a leader may accept.
@@ -32,6 +36,8 @@ struct ValidRequest {
     next: Membership,
     /// Whether a leader may still propose this request.
     is_open: bool,
+    /// Whether a leader has validated and refused it.
+    is_refused: bool,
     /// What has stood against it at any leader; `None` once it is answered.
     causes: Option<Causes>,
 }
@@ -82,6 +88,7 @@ impl ReconfigOracle {
             base,
             next,
             is_open,
+            is_refused: false,
             causes: Some(Causes::default()),
         });
         RequestId(self.requests.len() - 1)
@@ -93,12 +100,23 @@ impl ReconfigOracle {
             base: 0,
             next: members,
             is_open: false,
+            is_refused: false,
             causes: None,
         });
     }
 
     /// Any step of a leader may be the one that validates a request.
     pub fn on_step(&mut self, server: usize, oracles: &Oracles) {
+        // A request for the present quorums would explain the record too.
+        if let Some(preparation) = oracles.new_preparation(server)
+            && !self
+                .open_requests()
+                .any(|next| oracles.has_listed_quorums(next))
+        {
+            self.on_preparation(preparation);
+        }
+        self.prepared
+            .take_if(|(it, _)| oracles.disturbs(server, it));
         for request in &mut self.requests {
             if let Some(causes) = &mut request.causes {
                 let now = oracles.refusal_causes(server, Some(request.base), &request.next);
@@ -107,6 +125,58 @@ impl ReconfigOracle {
                 causes.lacks_quorum |= now.lacks_quorum;
             }
         }
+    }
+
+    fn on_preparation(&mut self, preparation: Preparation) {
+        let may_be_cause = |index: &usize| {
+            let request = &self.requests[*index];
+            request.causes.is_some()
+                && !QuorumRule::of(&request.next).has_weight(preparation.leader)
+        };
+        let requests: Vec<usize> = (0..self.requests.len()).filter(may_be_cause).collect();
+        self.prepared = (!requests.is_empty()).then_some((preparation, requests));
+    }
+
+    /// A preparation may stand against every request but the one that caused it.
+    fn check_prepared(
+        &mut self,
+        index: usize,
+        code: ErrorCode,
+        causes: Causes,
+    ) -> Result<(), Violation> {
+        // A request that has lost its quorum stops waiting, while the record is still pending.
+        let blames_record = code == ErrorCode::BadVersion
+            || code == ErrorCode::ReconfigInProgress && !causes.lacks_quorum;
+        let Some((preparation, requests)) = self.prepared.as_mut().filter(|_| blames_record) else {
+            return Ok(());
+        };
+        requests.retain(|it| *it != index);
+        if !requests.is_empty() {
+            return Ok(());
+        }
+        let what = format!(
+            "logged its unchanged members at {} to prepare for {}, and then refused that with {code:?}",
+            zxid_name(preparation.version),
+            one_line(&self.requests[index].next)
+        );
+        Err(Rule::ValidReconfig.violated_by(preparation.leader, &what))
+    }
+
+    /// Each committed list needs a request that was not refused. Only the first may come from the
+    /// config files instead.
+    fn check_history(&self, settings: &Settings) -> Result<(), Violation> {
+        let listed = listed(settings);
+        for members in self.history.iter().skip_while(|it| is_same(it, &listed)) {
+            let mut requests = self.requests.iter();
+            if !requests.any(|it| !it.is_refused && is_same(&it.next, members)) {
+                let seen = format!(
+                    "{} is committed, although no request for it was accepted",
+                    one_line(members)
+                );
+                return Err(Rule::RequestedMembers.violated(seen).at(members.version()));
+            }
+        }
+        Ok(())
     }
 
     /// `expected` is a code that the request must get if nothing else stands against it.
@@ -125,7 +195,13 @@ impl ReconfigOracle {
         {
             return Ok(());
         }
-        causes.check(code, &request.next)
+        request.is_refused = matches!(
+            code,
+            ErrorCode::BadVersion | ErrorCode::ReconfigInProgress | ErrorCode::NewConfigNoQuorum
+        );
+        causes.check(code, &request.next)?;
+        self.check_prepared(index, code, causes)?;
+        self.check_history(settings)
     }
 
     /// A request has succeeded, with these members in its reply.
@@ -173,6 +249,7 @@ impl ReconfigOracle {
     ) -> Result<(), Violation> {
         if current.version() > self.history.last().map_or(0, Membership::version) {
             self.history.push(current.clone());
+            self.check_history(settings)?;
         }
         for request in &mut self.requests {
             request.is_open &= current.version() <= request.base;

@@ -267,7 +267,9 @@ impl Peers {
                 Ok(())
             }
             PeerMessage::Notification(notification) => check_vote(&notification, sending, &disk),
-            PeerMessage::FollowerInfo { standing } => check_voter_state(standing, sending, &disk),
+            PeerMessage::FollowerInfo { standing, .. } => {
+                check_voter_state(standing, sending, &disk)
+            }
             PeerMessage::Pong { .. }
             | PeerMessage::SnapWant
             | PeerMessage::Readmitted

@@ -373,6 +373,19 @@ impl Leader {
         match next {
             Ok(members) => {
                 let payload = envelope::encode_reconfig(origin, context.wall).to_vec();
+                zk_types::mutant!(
+                    "refused-reconfig-takes-effect",
+                    if context.is_readiness_checked {
+                        self.refuse(
+                            origin,
+                            context,
+                            &Refusal::Error(ErrorCode::ReconfigInProgress),
+                        );
+                        return self
+                            .effects
+                            .push_back(Effect::ProposeMembers(members, Vec::new()));
+                    }
+                );
                 let submission = Submission::Request {
                     from: origin.server,
                     request: request.clone(),

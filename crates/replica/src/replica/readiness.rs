@@ -76,6 +76,7 @@ fn must_log_members_first(zab: &Zab, leader: ServerId, next: &Membership) -> boo
 
 /// Whether the uncommitted members are the same as those in force.
 fn is_restating_members(zab: &Zab) -> bool {
+    mutant!("first-members-block-their-request", return false);
     let pending = zab.pending_members();
     pending.is_some_and(|it| it.iter().eq(zab.members_to_change().iter()))
 }
@@ -83,6 +84,7 @@ fn is_restating_members(zab: &Zab) -> bool {
 /// Logging the members gives them a new version. A request that named the right one must not fail
 /// for that.
 fn expect_version(submission: &mut Submission, version: Zxid) {
+    mutant!("first-members-outdate-their-request", return);
     if let Submission::Request { request, .. } = submission
         && let Ok(Request::Reconfig(mut asked)) =
             Request::decode(request.opcode, &request.body, request.body.len())

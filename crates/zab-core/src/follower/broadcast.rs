@@ -83,6 +83,12 @@ impl Follower {
             | Stage::Synchronising { .. } => {}
             Stage::Acknowledged | Stage::Broadcasting => self.on_commit(cx, committed)?,
         }
+        mutant!(
+            "ping-ignored-during-an-install",
+            if matches!(self.stage, Stage::Installing) {
+                return Ok(());
+            }
+        );
         cx.send(self.link, Message::Pong { round });
         Ok(())
     }

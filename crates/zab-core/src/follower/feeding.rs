@@ -180,6 +180,16 @@ impl Follower {
         };
         sync.confirmed = Some(cx.store.committed());
         let link = sync.link;
+        mutant!("relayed-sync-overtakes-records", {
+            let stream = self
+                .master
+                .learners
+                .by_link
+                .get(&link)
+                .and_then(Learner::stream);
+            sync.confirmed = stream.map(|it| it.sent).or(sync.confirmed);
+            self.answer_observer_syncs(cx);
+        });
         if let Some(learner) = self.master.learners.by_link.get_mut(&link)
             && learner.confirmation == Confirmation::Asked(leader_serial)
         {

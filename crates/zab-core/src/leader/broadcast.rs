@@ -178,6 +178,11 @@ impl Leader {
         self.commit_acknowledged(cx, epoch);
         if cx.store.configs().changes() != changes {
             self.send_epoch_to_all(cx, now);
+            mutant!("reconfiguration-drops-a-follower", {
+                if let Some(&link) = self.learners.by_link.keys().next() {
+                    self.drop_learner(cx, link, crate::interface::CloseReason::Standing);
+                }
+            });
         }
         cx.store.deliver(&mut cx.outbox);
         let next = self.replicate_to_all(cx, now, LearnerKind::Observers);

@@ -55,6 +55,12 @@ impl Leader {
             return Err(());
         }
         self.begin_sync(cx, SyncSource::Learner { link, serial });
+        mutant!("sync-waits-only-for-sent-records", {
+            let stream = self.learners.by_link[&link].stream().ok_or(())?;
+            if let Some(sync) = self.syncs.back_mut().filter(|it| it.is_from(link)) {
+                sync.upto = sync.upto.min(stream.sent);
+            }
+        });
         Ok(Next::Stay)
     }
 

@@ -96,7 +96,9 @@ impl Leader {
             }
             Stage::Collecting(_) | Stage::Synchronising(_) if !votes => Next::Stay,
             Stage::Collecting(epoch) | Stage::Synchronising(epoch) | Stage::Broadcasting(epoch) => {
-                if accepted > epoch {
+                let is_ahead = accepted > epoch;
+                mutant!("returning-learner-locked-out", is_ahead = accepted >= epoch);
+                if is_ahead {
                     return self.on_locked_out(cx, now, link);
                 }
                 self.send_epoch(cx, now, link);

@@ -78,6 +78,10 @@ impl Leader {
             "reconfiguration-not-repeated",
             proven = cx.store.committed()
         );
+        mutant!(
+            "earlier-record-proves-a-commit",
+            proven = proven.max(Zxid(self.last_zxid(cx).0 - 1))
+        );
         // A refounded ensemble's members are in force before their commit. No record can prove it
         // yet, so the leader would log one after another until a follower answers.
         if configs.at() > proven && configs.at() <= cx.store.committed() {

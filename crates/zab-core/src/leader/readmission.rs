@@ -75,7 +75,9 @@ impl Leader {
             .filter(|it| it.stream().is_some_and(|it| is_witness(it.matched)))
             .map(|learner| learner.server)
             .collect();
-        if is_witness(cx.store.durable()) {
+        let own = cx.store.durable();
+        mutant!("unwritten-record-is-a-witness", own = cx.store.log.last());
+        if is_witness(own) {
             holders.insert(cx.me);
         }
         cx.quorum().meets_every_quorum(holders)

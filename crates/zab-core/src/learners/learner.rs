@@ -268,6 +268,12 @@ impl Learner {
     fn send_limit(&self, cx: &Context) -> Zxid {
         let last = cx.store.log.last();
         mutant!("observers-hear-proposals", return last);
+        mutant!("promoted-voter-gets-only-commits", {
+            let mut voters = cx.store.configs().members().voters();
+            if self.is_serving() && voters.all(|(id, _)| id != self.server) {
+                return cx.store.committed();
+            }
+        });
         if cx.votes(self.server) {
             last
         } else {
@@ -281,10 +287,15 @@ impl Learner {
         // this epoch's marker, another leader can still truncate it. See `Leader::establish`.
         let matched = Zxid::ZERO;
         mutant!("commit-earlier-epoch-by-count", matched = from);
+        let target = self.send_limit(cx).max(from);
+        mutant!(
+            "newleader-before-the-missed-records",
+            target = from.max(Zxid::marker(target.epoch()))
+        );
         self.stage = LearnerStage::Streaming(Stream {
             sent: from,
             matched,
-            target: self.send_limit(cx).max(from),
+            target,
             handshake: Handshake::Unsent,
             commit_sent: Zxid::ZERO,
             in_flight: VecDeque::new(),
@@ -392,6 +403,12 @@ impl Learner {
 
     /// Sends a ping that the pacer times.
     pub(crate) fn probe(&mut self, cx: &mut Context, now: Instant, round: u64) {
+        mutant!(
+            "joining-learner-not-pinged",
+            if !self.is_synced() && self.stream().is_none() {
+                return;
+            }
+        );
         self.ping(cx, round);
         if let Some(stream) = self.stream_mut() {
             stream.pacer.on_probe(round, now);

@@ -33,6 +33,19 @@ impl Links {
         gone_bytes + zab.window_bytes >= limit - limit / TRIM_DIVISOR
     }
 
+    /// A learner serves soon after NEWLEADER, so it must have been sent what it had missed.
+    pub(super) fn check_caught_up(&self, link: &Link) -> Result<(), Violation> {
+        let owed = link.committed_before_plan;
+        self.require(Rule::LegalMessages, link.sent >= owed, || {
+            format!(
+                "sends {} NEWLEADER after {}, although {} was committed before it joined",
+                link.name(),
+                zxid_name(link.sent),
+                zxid_name(owed)
+            )
+        })
+    }
+
     /// `outgrown` are the servers whose memory the data has ever outgrown.
     pub(crate) fn check_offers(
         &self,

@@ -1,5 +1,6 @@
 //! The state of one quorum link, as one of its ends knows it.
 
+use super::syncs::PendingSync;
 use crate::observation::PeerLink;
 use sim_core::internal::{ConnNumber, Micros, Side};
 use sim_model::image::VoterState;
@@ -61,6 +62,10 @@ pub(super) struct Link {
     pub(super) turn_since: Option<Micros>,
     /// The voter state in the learner's latest FOLLOWERINFO.
     standing: Option<VoterState>,
+    /// The epoch that it had promised by then.
+    pub(super) accepted: u32,
+    /// The server's commit point before the learner last reported its position.
+    pub(super) committed_before_plan: u64,
     pub(super) has_epoch: bool,
     /// Whether FOLLOWERINFO may have had to wait for a callback. The learner's silence then begins
     /// with the reply.
@@ -102,14 +107,6 @@ pub(super) struct Ping {
     /// A learner cannot acknowledge before NEWLEADER, so its pong confirms the records up to here
     /// instead.
     confirms: u64,
-}
-
-/// A SYNC, with the last ping round and the last record that preceded it.
-#[derive(Clone, Copy)]
-pub(super) struct PendingSync {
-    pub(super) serial: u64,
-    pub(super) round: u64,
-    pub(super) zxid: u64,
 }
 
 impl Link {
@@ -181,7 +178,9 @@ impl Link {
     pub(super) fn record(&mut self, message: &PeerMessage, now: Micros, order: u64) {
         let stage = self.stage;
         match *message {
-            PeerMessage::FollowerInfo { standing } => self.standing = Some(standing),
+            PeerMessage::FollowerInfo { accepted, standing } => {
+                (self.accepted, self.standing) = (accepted, Some(standing));
+            }
             PeerMessage::LeaderInfo { .. } => {
                 self.has_epoch = true;
                 if self.may_be_held {
@@ -234,15 +233,11 @@ impl Link {
                     self.confirm(ping.confirms);
                 }
             }
-            PeerMessage::Sync { serial } => self.syncs.push_back(PendingSync {
-                serial,
-                round: self.last_ping.round,
-                zxid: self.sent,
-            }),
             PeerMessage::SyncDone { serial } => self.syncs.retain(|sync| sync.serial != serial),
             PeerMessage::Heartbeat { .. } => self.heartbeat_at = Some(now),
             PeerMessage::Readmitted => self.is_readmitted = true,
             PeerMessage::Notification(_)
+            | PeerMessage::Sync { .. }
             | PeerMessage::App { .. }
             | PeerMessage::SnapAllowance
             | PeerMessage::Other => {}

@@ -106,6 +106,10 @@ impl Processes {
             .is_some_and(|process| !process.has_answered && now <= process.held_until)
     }
 
+    pub(super) fn peers(&self) -> Servers {
+        self.latest.keys().fold(0, |set, peer| set | bit(*peer))
+    }
+
     pub(super) fn held_peers(&self, now: Micros) -> Servers {
         let held = self.latest.keys().filter(|peer| self.may_hold(**peer, now));
         held.fold(0, |set, peer| set | bit(*peer))

@@ -4,11 +4,12 @@
 
 use super::link::Stage;
 use super::{Link, Links};
-use crate::quorum_model::QuorumModel;
+use crate::quorum_model::{QuorumModel, bit};
 use crate::rule::Rule;
 use crate::violation::Violation;
+use sim_core::internal::Micros;
 use sim_script::names::zxid_name;
-use zab_core::Summary;
+use zab_core::{Phase, Summary};
 
 impl Links {
     pub(super) fn check_progress(
@@ -17,11 +18,15 @@ impl Links {
         quorums: &QuorumModel,
     ) -> Result<(), Violation> {
         let open_links = self.links.iter().filter(|link| link.is_open());
-        for link in open_links.filter(|link| link.stage == Stage::Serving) {
+        for link in open_links.filter(|link| link.stage > Stage::Discovery) {
             if !link.is_learner {
                 self.check_replies(link, zab)?;
-            } else if self.leads() {
-                self.check_stream(link, zab, quorums)?;
+            } else if zab.phase == Phase::Broadcast {
+                if link.stage == Stage::Serving {
+                    self.check_stream(link, zab, quorums)?;
+                } else {
+                    self.check_synchronisation(link)?;
+                }
                 self.check_pings(link)?;
             }
         }
@@ -62,11 +67,29 @@ impl Links {
         if !may_propose || zab.last.is_marker() || !quorums.has_changed_in_step(self.server) {
             return Ok(());
         }
-        self.require(Rule::LoggedCommit, zab.last.0 != version, || {
+        // A record that was proposed while the change was pending does not show it.
+        let is_newly_committed = quorums
+            .known_in_step(self.server)
+            .any(|known| known.pending == Some(version));
+        let is_shown = zab.last.0 != version && (!is_newly_committed || zab.last.0 > self.last);
+        self.require(Rule::LoggedCommit, is_shown, || {
             format!(
-                "has logged nothing after the committed members of {}",
+                "has logged nothing since it committed the members of {}",
                 zxid_name(version)
             )
+        })
+    }
+
+    /// Otherwise a server could stall a learner, and then drop it for being slow.
+    fn check_synchronisation(&self, link: &Link) -> Result<(), Violation> {
+        let awaits_pong = link.answered_ping.round < link.last_ping.round;
+        let owed = if link.stage == Stage::Synchronised {
+            Some("UPTODATE")
+        } else {
+            (link.stage == Stage::CatchingUp && !awaits_pong).then_some("records or NEWLEADER")
+        };
+        self.require(Rule::PromptBroadcast, owed.is_none(), || {
+            format!("owes {} {}", link.name(), owed.unwrap_or_default())
         })
     }
 
@@ -76,9 +99,13 @@ impl Links {
         zab: &Summary,
         quorums: &QuorumModel,
     ) -> Result<(), Violation> {
-        let votes = quorums
-            .rule(quorums.known(self.server).current)
-            .votes(link.peer);
+        // An observer master pauses between its rounds.
+        let is_overdue = |(_, since): &(u64, Micros)| self.now - since > self.ping_interval();
+        if !self.leads() && !link.held_back.front().is_some_and(is_overdue) {
+            return Ok(());
+        }
+        let votes =
+            self.leads() && quorums.voters(quorums.known(self.server)) & bit(link.peer) != 0;
         let must_send_upto = if votes { zab.last.0 } else { zab.committed.0 };
         let is_paced = link.unacked_bytes >= self.limits.link_window_bytes
             && link.answered_ping.round < link.last_ping.round;
@@ -100,10 +127,12 @@ impl Links {
 
     fn check_pings(&self, link: &Link) -> Result<(), Violation> {
         let has_ping = self.now - link.last_ping.time.max(link.stage_since) <= self.ping_interval();
-        let has_heartbeat = self.limits.failover_timeout.is_none_or(|timeout| {
-            link.heartbeat_at
-                .is_some_and(|time| self.now - time <= timeout / 4)
-        });
+        let needs_heartbeat = self.leads() && link.stage == Stage::Serving;
+        let has_heartbeat = !needs_heartbeat
+            || self.limits.failover_timeout.is_none_or(|timeout| {
+                link.heartbeat_at
+                    .is_some_and(|time| self.now - time <= timeout / 4)
+            });
         self.require(Rule::PingInterval, has_ping && has_heartbeat, || {
             format!(
                 "owes {} a {}",
@@ -116,6 +145,8 @@ impl Links {
     fn check_replies(&self, link: &Link, zab: &Summary) -> Result<(), Violation> {
         let omission = if link.answered_ping.round < link.last_ping.round {
             Some("has not answered a ping")
+        } else if link.stage != Stage::Serving {
+            None
         } else if zab.committed.0 < link.committed {
             Some("has ignored a commit")
         } else if zab.settled && link.acked < link.sent {

@@ -8,7 +8,7 @@ use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::Micros;
 use sim_script::members::id;
-use sim_script::names::zxid_name;
+use sim_script::names::{server_name, zxid_name};
 use zab_core::Summary;
 use zk_types::{Standing, Zxid};
 
@@ -59,29 +59,6 @@ impl Links {
         })
     }
 
-    /// An observer master only relays its leader's answer, so it needs no quorum of its own.
-    pub(super) fn check_sync(
-        &self,
-        link: &Link,
-        serial: u64,
-        quorums: &QuorumModel,
-    ) -> Result<(), Violation> {
-        let Some(sync) = link.syncs.iter().find(|sync| sync.serial == serial) else {
-            return Err(self.violation(
-                Rule::LegalMessages,
-                "answers a SYNC that it did not receive",
-            ));
-        };
-        let confirmed =
-            self.with_learners(|link| link.may_count() && link.answered_ping.round > sync.round);
-        let is_confirmed = !self.has_led_in_step() || quorums.was_quorum(self.server, confirmed);
-        self.require(Rule::SyncQuorum, is_confirmed && link.committed >= sync.zxid, || {
-            let expected = if is_confirmed { "a later commit point" } else { "a quorum" };
-            format!("answers a SYNC that {} sent after {}, at commit point {} and confirmed by [{}]; expected {expected}",
-                link.name(), zxid_name(sync.zxid), zxid_name(link.committed), names(confirmed))
-        })
-    }
-
     /// The event number of the latest ping that a quorum has answered, or `order` if this leader is
     /// a quorum alone.
     pub(crate) fn confirmed_ping(&self, order: u64, quorums: &QuorumModel) -> Option<u64> {
@@ -111,27 +88,29 @@ impl Links {
         }
     }
 
-    /// An observer master readmits without a witness.
-    pub(super) fn check_readmission(
+    /// The leader itself is a witness only once its disk has the record. An observer needs none.
+    pub(super) fn check_readmissions(
         &self,
-        learner: &Link,
+        zab: &Summary,
         quorums: &QuorumModel,
     ) -> Result<(), Violation> {
-        let voters = || {
-            quorums
-                .known_in_step(self.server)
-                .map(|known| quorums.voters(known))
-        };
-        if voters().any(|voters| voters & bit(learner.peer) == 0) {
-            return Ok(());
+        for &(learner, before) in &self.step.readmissions {
+            let mut known = quorums.known_in_step(self.server);
+            if known.any(|known| quorums.voters(known) & bit(learner) == 0) {
+                continue;
+            }
+            let holders = self.acknowledgers(before + 1, zab, |link| link.peer != learner);
+            let has_witness = quorums.met_every_quorum(self.server, holders);
+            self.require(Rule::Readmission, has_witness, || {
+                format!(
+                    "readmits {}, and only [{}] have stored a record after {}",
+                    server_name(learner),
+                    names(holders),
+                    zxid_name(before)
+                )
+            })?;
         }
-        self.require(Rule::Readmission, learner.may_count(), || {
-            format!(
-                "readmits {}, and a quorum could lack every record after {}",
-                learner.name(),
-                zxid_name(learner.last_before_info)
-            )
-        })
+        Ok(())
     }
 
     pub(super) fn check_counted(
@@ -183,6 +162,17 @@ impl Links {
         self.with_learners(|link| link.is_ready(self.now, self.limits.tick)) & !self.step.unready
     }
 
+    /// Whether a server outside `members` has been in touch, which makes a leader log its members.
+    pub(crate) fn has_met_others_than(&self, members: Servers) -> bool {
+        (self.informed | self.processes.peers()) & !members != 0
+    }
+
+    pub(crate) fn has_lost_link_in_step(&self) -> bool {
+        self.links
+            .iter()
+            .any(|link| link.has_epoch && !link.is_open())
+    }
+
     /// A leader cannot see the observers that its followers feed, and assumes that they are ready.
     pub(super) fn check_reconfiguration(&self, quorums: &QuorumModel) -> Result<(), Violation> {
         let known = quorums.known(self.server);
@@ -194,8 +184,7 @@ impl Links {
         if old == new {
             return Ok(());
         }
-        let ready = self
-            .with_learners(|link| link.counts() || link.is_synchronised() && !old.votes(link.peer));
+        let ready = self.with_learners(|link| link.is_synchronised() && !link.is_amnesiac());
         if !new.is_quorum(ready)
             && self.limits.has_observer_masters
             && new.is_quorum(ready | !old.voters)

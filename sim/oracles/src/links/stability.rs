@@ -8,7 +8,8 @@ use crate::quorum_model::{QuorumModel, names};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::{Micros, SECOND};
-use zab_core::{Phase, Summary};
+use zab_core::{Phase, Role, Summary};
+use zk_types::Standing;
 
 impl Links {
     pub(super) fn check_stability(
@@ -33,7 +34,7 @@ impl Links {
             } else {
                 self.may_leave_leader(link, zab)
             };
-            if !has_cause && quorums.has_changed_in_step(self.server) {
+            if !has_cause && self.may_be_reconfigured(link, quorums) {
                 Rule::StableLink.excused("because the server's members changed in this step");
             } else if has_cause || !self.is_excused_by_impostor(Rule::StableLink) {
                 self.require(Rule::StableLink, has_cause, || {
@@ -46,6 +47,26 @@ impl Links {
             }
         }
         Ok(())
+    }
+
+    /// A change of the members is no reason to separate two servers that both keep their votes.
+    fn may_be_reconfigured(&self, link: &Link, quorums: &QuorumModel) -> bool {
+        let mut rules = quorums
+            .known_in_step(self.server)
+            .flat_map(|known| quorums.rules_known(known));
+        quorums.has_changed_in_step(self.server)
+            && rules.any(|rule| !rule.has_weight(self.server) || !rule.has_weight(link.peer))
+    }
+
+    /// Whether a learner has really told this leader of a later epoch. An impostor may have.
+    pub(super) fn is_locked_out(&self, peer: usize) -> bool {
+        let Role::Leading { epoch } = self.role else {
+            return false;
+        };
+        !self.impostors.is_empty()
+            || self
+                .learners()
+                .any(|link| link.peer == peer && link.accepted > epoch.0)
     }
 
     fn check_step_down(
@@ -132,7 +153,8 @@ impl Links {
         } else {
             self.silence_limit(link)
         };
-        self.now - link.message_at >= limit || self.standing != Some(zab.standing)
+        self.now - link.message_at >= limit
+            || self.standing != Some(zab.standing) && zab.standing != Standing::Member
     }
 
     fn has_slow_disk(&self) -> bool {

@@ -41,7 +41,7 @@ with_service_rules! {
             "nothing is sent on a closed link"
             "every message to a peer";
         LegalMessages S10 Safety "legal messages"
-            "every message is well-formed, and legal for its sender's role and phase"
+            "every message is well-formed, and legal for its sender's role and phase; NEWLEADER follows the commits that the learner had missed"
             "every message; every complaint of a server about a peer";
         LogMatching S11 Safety "log matching"
             "a zxid identifies one record and one preceding history"
@@ -143,7 +143,7 @@ with_service_rules! {
             "a leader commits only what a quorum of synchronised voters that remember their promises has acknowledged"
             "every commit, including the epoch marker: the ACKs that the leader has read";
         SyncQuorum S49 Safety "sync quorum"
-            "a SYNC is answered after all earlier proposals are committed, and such a quorum has answered a later ping"
+            "a SYNC is answered after the learner was sent the commit of all earlier proposals, and such a quorum has answered a later ping; an observer master waits for its leader's answer"
             "every SYNCDONE";
         ReadyQuorum S50 Safety "ready quorum"
             "new members are proposed only if a quorum of them is synchronised and may vote"
@@ -326,14 +326,14 @@ with_service_rules! {
             "a leader commits a record as soon as a quorum has acknowledged it"
             "every step of a leader with outstanding proposals";
         PromptBroadcast L27 Liveness "prompt broadcast"
-            "a leader sends records and commits at once, unless the backlog is full"
-            "every step of a leader";
+            "a leader sends records, commits and UPTODATE at once, unless the backlog is full or a window of unacknowledged records awaits a pong; an observer master may take half a tick"
+            "every step of a leader or observer master";
         PromptReply L28 Liveness "prompt reply"
             "a learner answers pings, accepts commits and acknowledges durable records at once"
-            "every step of a serving learner";
+            "every step of a serving learner; pings from ACKEPOCH on";
         PingInterval L29 Liveness "ping interval"
-            "a leader sends two pings per tick, and four heartbeats per failover timeout"
-            "every step of a leader";
+            "a learner is sent two pings per tick from ACKEPOCH on and, while it serves under a leader, four heartbeats per failover timeout"
+            "every step of a leader or observer master";
         LearnerBacklog L30 Resource "learner backlog"
             "a learner is sent no further record while its backlog is full"
             "every proposal to a learner whose backlog is half full";
@@ -350,7 +350,7 @@ with_service_rules! {
             "a winner that lacks the votes of reachable voters first waits for a better vote"
             "the end of every such election";
         LoggedCommit L35 Liveness "logged commit"
-            "a leader follows a committed reconfiguration with another record, so that a restart does not need the old members"
+            "a leader logs another record once it has committed a reconfiguration, so that a restart does not need the old members"
             "every step in which a leader's members change";
         TrueReason L36 Liveness "true reason"
             "a server that does not serve or has no vote gives a reason, which is false for at most twice initLimit + syncLimit"

@@ -411,7 +411,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
     }
     Operator {
         RequestedMembers O1 Safety "requested members"
-            "the members change only as a valid request asks"
+            "the members change only as a valid request asks that is not refused"
             "every list that any server has, proposed or in force, and every reply: the requests that were sent";
         ConditionalReconfig O2 History "conditional reconfig"
             "of the reconfigurations that start from one version, at most one succeeds"
@@ -447,7 +447,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "a restore continues above every zxid that the backup's ensemble has used"
             "every successful restore; some backups come from a lost ensemble that was many epochs ahead";
         ValidReconfig O13 Liveness "valid reconfig"
-            "a valid reconfiguration is refused only with a true code, and a healthy ensemble commits one"
+            "a valid reconfiguration is refused only with a true code, never because of the record that prepares for it, and a healthy ensemble commits one"
             "every refusal; after the faults, with `ends_with_reconfig`";
         RefusedRestore O14 Liveness "refused restore"
             "a restore that is refused for memory or an ephemeral parent has that cause"
