@@ -129,8 +129,7 @@ impl Operator {
         let (rng, me) = (&mut self.rng, id_of(server));
         let mut disk = cx.ensemble.hosts[server].disk.clone();
         let points = crash_points(&disk, |copy| Wal::refound(copy, me));
-        let is_interrupted = !points.is_empty() && rng.percent(80);
-        disk.crash_after(is_interrupted.then(|| rng.pick(&points)));
+        disk.crash_after(points.get(rng.index(points.len().max(1))).copied());
         let mut result = Wal::refound(&mut disk, me);
         disk.crash_after(None);
         if result.is_err() {
