@@ -88,7 +88,7 @@ fn with_the_shipped_mechanisms_only_a_violated_rule_fails() {
     }
     simulate("--scenario shipped/failover.zks", 15);
     let (out, _) = simulate("shipped shipped", 0);
-    let totals = "2 ran, 0 failed, 0 void, 1 with a skipped action, 1 without an expected line";
+    let totals = "2 ran, 0 failed, 0 void, 1 with a skipped action, 1 with an unmet expectation";
     assert!(out.contains(totals) && out.contains("skips.zks"), "{out}");
     let (out, _) = simulate("shipped shipped --mutant commit-without-a-quorum", 10);
     assert!(
@@ -239,4 +239,45 @@ fn a_statement_that_overrides_an_earlier_one_gets_a_warning() {
     assert_eq!(warnings.len(), 2, "{err}");
     assert!(warnings[0].contains("line 2: this overrides the verdict of line 1"));
     assert!(warnings[1].contains("line 6: this overrides the `ensemble` of line 5"));
+}
+
+#[test]
+fn only_the_text_output_folds_failed_attempts_and_notes_missing_mechanisms() {
+    let text = "ensemble 1 server 2 clients\nat 1s: crash s1 process\nfaults end at 3s";
+    let file = scenario("folds", text);
+    let (out, _) = simulate(&file, 0);
+    assert_eq!(
+        out.matches("Adding the statement changes the run").count(),
+        1
+    );
+    let (json, err) = simulate(&format!("{file} --json"), 0);
+    assert_eq!((objects(&json).len(), err.as_str()), (1, ""));
+    for attempt in ["c1 cannot connect", "c2 cannot connect"] {
+        let count = |text: &str| {
+            text.split_once("fault crash")
+                .unwrap()
+                .1
+                .matches(attempt)
+                .count()
+        };
+        assert_eq!(count(&out), 1, "{out}");
+        assert!(
+            out.contains(&format!("(and {} more failed", count(&json) - 1)),
+            "{out}"
+        );
+    }
+    let file = scenario("folds", &format!("{text}\nshipped mechanisms"));
+    assert!(!simulate(&file, 0).0.contains("Note:"));
+}
+
+#[test]
+fn a_wrong_reply_fails_a_delayed_run_and_is_only_listed_by_shipped() {
+    let text = "at 1s: c1 sync / -> error\nat 1s: crash s1 process back 3ms\n\
+                at 1s: pause s1 for 1ms\nat 2s: c1 sync / -> no reply\nfaults end at 3s";
+    let (out, _) = simulate(&format!("{} --json", scenario("replies", text)), 15);
+    let run = &objects(&out)[0];
+    assert_eq!(run["delay"]["ms"], 4);
+    assert!(run["failure"].as_str().unwrap().contains("line 4"), "{out}");
+    let (out, _) = simulate("shipped replies.zks", 0);
+    assert!(out.contains("Differs: replies.zks: line 4"), "{out}");
 }

@@ -3,7 +3,7 @@
 use sim::{Outcome, Scenario};
 
 /// The lines begin at line 4.
-fn play(lines: &str) -> Outcome {
+pub(crate) fn play(lines: &str) -> Outcome {
     let text =
         format!("ensemble 3 servers 2 clients\nshipped mechanisms\nfaults end at 2s\n{lines}");
     sim::run_scenario(&Scenario::read(&text).expect("a scenario"))
@@ -14,6 +14,17 @@ fn an_expected_line_matches_whole_words_from_the_beginning() {
     for (expected, line, is_match) in [
         ("c1 sees NodeCreated /a", "c1 sees NodeCreated /a", true),
         ("c1 sees NodeCreated /a", "c1 sees NodeCreated /a/b", false),
+        ("c1 sees NodeCreated /a", "c1 sees NodeCreated /a;b", false),
+        (
+            "c1 ls / -> error: lost",
+            "c1 ls / -> error ConnectionLoss: lost; unknown",
+            true,
+        ),
+        (
+            "c1 reads -> error: a ; error: b",
+            "c1 reads -> error NoNode: a ; error NoAuth: b",
+            true,
+        ),
         ("s1", "s10 starts", false),
         ("s1 starts", "s1 starts, number 1", true),
         ("c1 lost s1", "c1 lost s1: read timeout", true),
@@ -121,4 +132,152 @@ fn the_simulators_own_znodes_and_failed_dials_satisfy_no_expected_line() {
         };
         assert!(is_missing("") && !is_missing(cause), "{expected}");
     }
+}
+
+#[test]
+fn a_forbidden_line_counts_only_between_its_neighbours() {
+    for (expected, holds) in [
+        ("no c1 sees", false),
+        ("no c1 sees|fault pause c2", true),
+        ("fault pause c2|no c2 sees|no c1 sees|all healed", false),
+        ("c1 sees|no c1 sees", false),
+        ("no c1 sees|c1 sees|no c1 sees|c1 sees|no c1 sees", true),
+        ("all healed|no c1 sees|no c1 lost", true),
+    ] {
+        let text = format!(
+            "at 1s: c1 watch /a\nat 1s: pause c2 for 1ms\nat 1.5s: c1 create /a null\n\
+             at 1.5s: c1 delete /a\nexpect {}",
+            expected.replace('|', "\nexpect ")
+        );
+        let outcome = play(&text);
+        assert_eq!(outcome.missing, None);
+        assert_eq!(outcome.surprise.is_none(), holds, "{expected}");
+        let scenario = Scenario::read(&format!("knob clients = 2\n{text}")).unwrap();
+        assert_eq!(Scenario::read(&scenario.print().unwrap()), Ok(scenario));
+    }
+}
+
+#[test]
+fn every_beginning_of_a_promised_wording_can_be_forbidden() {
+    for line in [
+        "all healed",
+        "fault slow syncs s1",
+        "fault part c1",
+        "c1 sees NodeDeleted /s9",
+        "c1 has an expired session: it gave up",
+        "s1 is following s2 in epoch 2",
+        "s3 synchronises s1 by SNAP",
+        "c1 get /a -> \"x\", version 1",
+        "c1 ls / -> [a, b]",
+        "c1 multi check /a ; delete /b -> error NoNode",
+    ] {
+        let requests = "at 1s: c1 get /a\nat 1s: c1 ls /\nat 1s: c1 multi check /a ; delete /b";
+        for end in line
+            .match_indices(' ')
+            .map(|(at, _)| at)
+            .chain([line.len()])
+        {
+            let text = format!(
+                "{requests}\nexpect no {}",
+                line[..end].trim_end_matches([',', ':'])
+            );
+            assert_eq!(Scenario::read(&text).expect(&text).warnings, []);
+        }
+    }
+}
+
+#[test]
+fn a_slip_in_a_forbidden_line_is_refused() {
+    for line in [
+        "",
+        "pass",
+        "c2 sees",
+        "c1 lost s4",
+        "s01 is leading",
+        "s1 leads",
+        "c1 is leading",
+        "s1 dies",
+        "c1 sees NodeChanged",
+        "c1 sees NodeCreated a",
+        "fault crush",
+        "fault crash s4",
+        "fault crash c1",
+        "c1 create /a -> created",
+        "c1 create /a null -> ok",
+        "c1 get /a -> x",
+        "c1 get /a->null",
+        "c1 get /a -> \"\\n\"",
+        "c1 get /a -> error NoNodes",
+        "c1 get /a -> no reply",
+        "c1 ls / -> [b, a]",
+        "s1 is leading\nknob neighbours = true",
+    ] {
+        assert_eq!(
+            Scenario::read(&format!("expect no {line}"))
+                .expect_err(line)
+                .line,
+            1
+        );
+    }
+}
+
+#[test]
+fn a_line_that_checks_less_than_it_seems_to_gets_a_warning() {
+    for (line, warnings) in [
+        ("expect c1 create /a", 1),
+        ("expect c1 set /a \" -> x\"", 1),
+        ("expect c1 get /a ->", 1),
+        ("at 1s: c1 exists /a->exists", 1),
+        ("at 1s: c1 get /a watching\nexpect no c1 get /a -> error", 1),
+        ("expect c1 get /a -> error", 0),
+        (
+            "expect c1\nexpect c1 lost\nexpect no c1 sees\nexpect void",
+            0,
+        ),
+    ] {
+        assert_eq!(
+            Scenario::read(line).unwrap().warnings.len(),
+            warnings,
+            "{line}"
+        );
+    }
+}
+
+#[test]
+fn a_client_says_whether_it_gave_up_its_session() {
+    let outcome = play(
+        "knob clients = 3
+         faults end at 10s
+         at 1s: part c1 c2 for 8s
+         at 1s: disconnect c3 to c3 for 5s",
+    );
+    for ending in [
+        "c1 has an expired session: it gave up",
+        "c2 has an expired session",
+        "c3 has an expired session",
+    ] {
+        assert!(
+            outcome.transcript.iter().any(|it| it.ends_with(ending)),
+            "{ending}"
+        );
+    }
+}
+
+#[test]
+fn a_failed_line_is_echoed_without_control_characters() {
+    let failure = play("at 1s: c1 sync / -> \u{1b}c\nexpect s1 \u{1b}c")
+        .surprise
+        .unwrap();
+    assert_eq!(failure.matches("\\u{1b}c").count(), 2, "{failure}");
+}
+
+#[test]
+fn faults_that_reports_omit_are_in_the_transcript() {
+    let outcome = play(
+        "when s1 looks: suggest s1 s3
+         at 1s: probes key 1
+         expect fault suggest s1
+         expect fault probes",
+    );
+    assert_eq!(outcome.surprise, None);
 }

@@ -28,6 +28,7 @@ mod scenarios;
 mod scripts;
 mod seeds;
 mod shrinking;
+mod stated_replies;
 mod sweep;
 mod volumes;
 mod workloads;

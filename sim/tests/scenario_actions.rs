@@ -106,7 +106,7 @@ fn a_request_between_two_sessions_begins_the_next_one() {
     assert_shown(&outcome, "skipped line 5");
     assert_shown(&outcome, "-> created /a");
     // So the session that was closed was still the owner.
-    assert_shown(&outcome, "c1 get /a -> error: ");
+    assert_shown(&outcome, "c1 get /a -> error NoNode: ");
 }
 
 #[test]
@@ -155,9 +155,9 @@ fn the_transcript_shows_each_request_with_its_reply() {
         "c1 create /a \"1\" -> created /a",
         "c1 get /a -> \"1\", version 0",
         "check /a -> ok, version 1 ; ok",
-        "c1 get /none -> error: ",
-        "c1 get relative -> error: the path is not valid",
-        "c1 delete /a -> error: the connection was lost",
+        "c1 get /none -> error NoNode: ",
+        "c1 get relative -> error BadArguments: the path is not valid",
+        "c1 delete /a -> error ConnectionLoss: the connection was lost",
     ] {
         assert_shown(&outcome, line);
     }

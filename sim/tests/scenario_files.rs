@@ -72,11 +72,13 @@ fn every_scenario_states_its_point() {
     assert!(!files.is_empty());
     files.retain(|file| {
         let scenario = read(file);
-        scenario.mutants().next().is_none() && scenario.expected_lines.is_empty()
+        scenario.mutants().next().is_none()
+            && scenario.expected_lines.is_empty()
+            && !scenario.has_stated_replies()
     });
     assert!(
         files.is_empty(),
-        "add expected lines or a mutant to {files:#?}"
+        "add stated replies, expected lines or a mutant to {files:#?}"
     );
 }
 
@@ -287,4 +289,22 @@ expect safety "S21 #1"
     let plain = Scenario::read(plain).expect("it is read");
     assert!(plain.script.faults[0].line.is_optional && !plain.script.ops[0].line.is_optional);
     assert_eq!(Scenario::read(&typed.join("\r\n")), Ok(plain));
+}
+
+#[test]
+fn a_wrong_value_of_any_knob_is_answered_with_a_valid_example() {
+    let unknown = Scenario::read("knob wings = 2").unwrap_err().what;
+    let (_, names) = unknown.split_once("the knobs are ").unwrap();
+    for name in names.split(", ").chain(["migration"]) {
+        for value in ["2s", "-1.5"] {
+            let error = Scenario::read(&format!("knob {name} = {value}")).unwrap_err();
+            let example = error.what.rsplit('`').nth(1).unwrap();
+            assert!(example.starts_with(&format!("knob {name} = ")), "{error}");
+            assert!(
+                !example.ends_with("null") && !example.ends_with("[]"),
+                "{error}"
+            );
+            Scenario::read(example).expect(example);
+        }
+    }
 }

@@ -32,5 +32,6 @@ pub mod world;
 
 pub use self::host::config::server_settings;
 pub use self::host::notices::notice_text;
+pub use self::playback::replies::reply_text;
 pub use self::workload::raw::message::Message;
 pub use self::world::sampling::running_state;

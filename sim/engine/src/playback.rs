@@ -3,18 +3,19 @@
 mod awaited;
 mod expected;
 mod loads;
-mod replies;
+pub(crate) mod replies;
 
 pub(crate) use self::awaited::Awaited;
 use crate::report::Report;
 use crate::scenario::{Outcome, surprise};
 use client_core::{ClientError, Response, Ticket};
-use sim_core::internal::Micros;
+use sim_core::internal::{Micros, SECOND};
 use sim_script::fault::Fault;
 use sim_script::names::client_name;
-use sim_script::scenario::{Scenario, print_request};
+use sim_script::scenario::{Scenario, escape_controls, print_request};
 use sim_script::script::{Ask, Line, Op};
 use sim_trace::transcript::Transcript;
+use std::collections::BTreeMap;
 
 /// An action that did not happen.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,6 +39,10 @@ pub struct Playback {
     /// Faults that have had no effect yet.
     pub(crate) awaited: Vec<(Awaited, Line)>,
     skipped: Vec<Skipped>,
+    /// From then on, a reply is too late to count as a stated one.
+    pub(crate) have_faults_ended: bool,
+    /// The complaints about stated replies, by line number.
+    wrong_replies: BTreeMap<usize, String>,
 }
 
 /// Adds a request and its outcome to the transcript.
@@ -48,6 +53,10 @@ pub fn settle(transcript: &mut Transcript, now: Micros, op: &Op, outcome: &str) 
         &client_name(op.client),
         format_args!("{request} -> {outcome}"),
     );
+}
+
+fn seconds(time: Micros) -> String {
+    format!("{}.{:06} s", time / SECOND, time % SECOND)
 }
 
 impl Playback {
@@ -75,8 +84,28 @@ impl Playback {
         result: &Result<Response, ClientError>,
     ) {
         let is_answered = |(it, op): &mut (Ticket, Op)| (op.client, *it) == (client, ticket);
-        if let Some((_, op)) = self.unanswered.extract_if(.., is_answered).next() {
-            settle(transcript, now, &op, &replies::describe(result));
+        let Some((_, op)) = self.unanswered.extract_if(.., is_answered).next() else {
+            return;
+        };
+        let reply = replies::reply_text(result);
+        settle(transcript, now, &op, &reply);
+        let seen = format!("was answered `{reply}` at {}", seconds(now));
+        if self.have_faults_ended {
+            self.check_reply(
+                &op.line,
+                None,
+                &format!("got no reply before the faults ended; it {seen}"),
+            );
+        } else {
+            self.check_reply(&op.line, Some(&reply), &seen);
+        }
+    }
+
+    fn check_reply(&mut self, line: &Line, reply: Option<&str>, seen: &str) {
+        if line.reply.as_ref().is_some_and(|it| !it.matches(reply)) {
+            let complaint = format!("line {} (`{}`) {seen}", line.number, line.text);
+            self.wrong_replies
+                .insert(line.number, escape_controls(&complaint));
         }
     }
 
@@ -89,14 +118,17 @@ impl Playback {
     ) -> Outcome {
         let last_time = transcript.lines().last().map_or(0, |note| note.time);
         let end = last_time.max(report.sim_ms * 1_000);
-        for (_, op) in &self.unanswered {
-            settle(&mut transcript, end, op, "no reply");
+        for (_, op) in std::mem::take(&mut self.unanswered) {
+            settle(&mut transcript, end, &op, "no reply");
+            self.check_reply(&op.line, None, "got no reply");
         }
         let wrong_verdict = surprise(&scenario.expect, &report);
         // After an unexpected violation, the rest of the file does not matter.
         let has_unexpected_violation = wrong_verdict.is_some() && report.failed();
         let mut expected_lines = &[][..];
+        let mut contradictions = Vec::new();
         if !has_unexpected_violation {
+            contradictions.extend(self.wrong_replies.values().cloned());
             expected_lines = &scenario.expected_lines;
             for (line, why) in self.unplayed(scenario) {
                 let why = if report.failed() {
@@ -116,6 +148,8 @@ impl Playback {
                 .iter()
                 .filter_map(|it| it.line.complaint(&it.why)),
         );
+        contradictions.extend(expected::contradictions(expected_lines, &found, lines));
+        surprises.extend_from_slice(&contradictions);
         surprises.extend(expected::complaint(expected_lines, &found, lines));
         let has_load = scenario.faults().any(|it| matches!(it, Fault::Load { .. }));
         Outcome {
@@ -125,7 +159,8 @@ impl Playback {
                 false => lines.iter().map(ToString::to_string).collect(),
             },
             skipped: self.skipped,
-            missing: expected_lines.get(found.len()).cloned(),
+            missing: expected::required(expected_lines).nth(found.len()).cloned(),
+            contradictions,
             has_unexpected_violation,
             surprise: (!surprises.is_empty()).then(|| surprises.join("\n")),
         }

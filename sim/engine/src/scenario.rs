@@ -23,6 +23,8 @@ pub struct Outcome {
     pub skipped: Vec<Skipped>,
     /// The first expected line that did not appear.
     pub missing: Option<ExpectedLine>,
+    /// A sentence for each stated reply and each `expect no` that does not hold.
+    pub contradictions: Vec<String>,
     pub has_unexpected_violation: bool,
     /// How the result differs from the expected one, if it does: a line for each difference, and
     /// indented lines for its details.

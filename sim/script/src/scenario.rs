@@ -6,10 +6,10 @@
 //! ensemble 3 servers 1 clients
 //! shipped mechanisms
 //! knob tick = 130000
-//! at 1ms: c1 create /a "x"
+//! at 1ms: c1 create /a "x" -> created
 //! when s2 durable 1.2: crash s2 lost back 300ms
 //! faults end at 3s
-//! expect c1 create /a "x" -> created
+//! expect no c1 has an expired session
 //! expect pass
 //! ```
 //!
@@ -21,19 +21,24 @@ mod compat;
 mod delay;
 mod expected;
 mod fact;
+mod knobs;
 mod layout;
 mod machines;
 mod neighbours;
 mod print;
+mod promised;
 mod rare;
 mod read;
+mod reply;
 mod requests;
 
 pub use self::delay::TimedLine;
 pub use self::expected::ExpectedLine;
 pub use self::fact::Fact;
+pub use self::layout::escape_controls;
 pub use self::machines::{drop_unknown_machines, unknown_machine};
 pub use self::read::ReadError;
+pub use self::reply::{StatedReply, error_name, part_error_name};
 pub use self::requests::{print as print_request, print_data};
 use crate::fault::Fault;
 use crate::script::{Ask, Line, Script};
@@ -55,9 +60,9 @@ pub struct Scenario {
     pub anchored: Vec<Anchored>,
     /// The expected end of the run.
     pub expect: Expect,
-    /// What the transcript must show, in order.
+    /// What the transcript must show and must not show, in order.
     pub expected_lines: Vec<ExpectedLine>,
-    /// The lines that override earlier ones.
+    /// The lines that are valid, but probably not what their author meant.
     pub warnings: Vec<ReadError>,
 }
 
@@ -106,6 +111,11 @@ impl Scenario {
                 What::Do(fault) => Some(fault),
                 What::Ask { .. } => None,
             })
+    }
+
+    /// Whether a request states its reply.
+    pub fn has_stated_replies(&self) -> bool {
+        self.actions().iter().any(|(line, _)| line.reply.is_some())
     }
 
     /// All requests and faults, in the order of their lines.

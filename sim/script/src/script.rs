@@ -2,6 +2,7 @@
 
 use crate::fault::Injection;
 use crate::options::{Options, Profile, Tracing};
+use crate::scenario::StatedReply;
 use crate::settings::Settings;
 use client_core::ClientRequest;
 use sim_core::internal::{Micros, NoiseRules};
@@ -54,12 +55,14 @@ pub struct Line {
     pub text: String,
     /// Whether it ends with `if possible`, so that the action may be skipped.
     pub is_optional: bool,
+    /// What follows the `->` after a request.
+    pub reply: Option<StatedReply>,
 }
 
 /// A scenario stays the same if its file is laid out differently.
 impl PartialEq for Line {
     fn eq(&self, other: &Self) -> bool {
-        self.is_optional == other.is_optional
+        self.is_optional == other.is_optional && self.reply == other.reply
     }
 }
 

@@ -24,12 +24,14 @@ pub(crate) enum Word {
 #[derive(Clone, Debug)]
 pub struct Words {
     words: Vec<Word>,
+    /// Where each word begins in the line, in bytes.
+    starts: Vec<usize>,
     taken: usize,
 }
 
 impl Words {
     pub(crate) fn of(line: &str) -> Parsed<Self> {
-        let mut words = Vec::new();
+        let (mut words, mut starts) = (Vec::new(), Vec::new());
         let mut rest = line.trim_start();
         while !rest.is_empty() {
             let (word, after) = match rest.strip_prefix('"') {
@@ -44,9 +46,14 @@ impl Words {
                 }
             };
             words.push(word);
+            starts.push(line.len() - rest.len());
             rest = after.trim_start();
         }
-        Ok(Words { words, taken: 0 })
+        Ok(Words {
+            words,
+            starts,
+            taken: 0,
+        })
     }
 
     pub(crate) fn next(&mut self) -> Option<Word> {
@@ -77,6 +84,11 @@ impl Words {
 
     pub(crate) fn position(&self) -> usize {
         self.taken
+    }
+
+    /// Where the next word begins in the line, in bytes.
+    pub(crate) fn offset(&self) -> Option<usize> {
+        self.starts.get(self.taken).copied()
     }
 
     /// Consumes all words of `phrase`.

@@ -157,7 +157,10 @@ fn record(fault: &Fault, kind: Option<FaultKind>, env: &mut Environment) {
     if let Some(kind) = kind {
         env.count(kind.name());
     }
-    // Suggestions and probes are too frequent for the story.
+    // Suggestions and probes are too frequent for the story, but a transcript shows every fault.
+    if matches!(fault, Fault::Suggest { .. } | Fault::Probes { .. }) {
+        env.notes.transcript.add(env.queue.now(), "fault", &words);
+    }
     match fault {
         Fault::Suggest { server, .. } => env
             .notes

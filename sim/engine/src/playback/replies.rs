@@ -1,16 +1,17 @@
 //! Describes the reply to a scripted request.
 
 use client_core::{ClientError, PartResponse, Response};
-use sim_script::scenario::print_data;
+use sim_script::scenario::{error_name, part_error_name, print_data};
 use zk_types::Stat;
 
 /// Longer lists are cut short.
 const NAMES_MAX: usize = 20;
 
-pub(super) fn describe(result: &Result<Response, ClientError>) -> String {
+/// What a transcript shows after a request's `-> `.
+pub fn reply_text(result: &Result<Response, ClientError>) -> String {
     let response = match result {
         Ok(response) => response,
-        Err(error) => return format!("error: {error}"),
+        Err(error) => return format!("error {}: {error}", error_name(*error)),
     };
     match response {
         Response::Done => "ok".to_owned(),
@@ -31,7 +32,7 @@ pub(super) fn describe(result: &Result<Response, ClientError>) -> String {
         Response::Multi(parts) => {
             let parts = parts.iter().map(|part| match part {
                 Ok(response) => describe_part(response),
-                Err(error) => format!("error: {error}"),
+                Err(error) => format!("error {}: {error}", part_error_name(*error)),
             });
             Vec::from_iter(parts).join(" ; ")
         }

@@ -441,13 +441,14 @@ impl SimClient {
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
         let now = Instant::from_micros(cx.queue.now());
+        let is_timeout = matches!(input, Input::Timeout);
         let machine = &mut self.machine;
         Rule::NoClientPanic.checked();
         panics::catch(|| machine.handle(now, input)).map_err(|panic| {
             let seen = format!("{} panicked: {panic}", client_name(self.index));
             Rule::NoClientPanic.violated(seen).client(self.index)
         })?;
-        self.apply_outputs(taps, cx)?;
+        self.apply_outputs(is_timeout, taps, cx)?;
         self.follow_members(taps, cx)
     }
 

@@ -186,7 +186,10 @@ impl World {
                 None => playback.on_submitted(
                     transcript,
                     self.workload.clients[client].next_ticket(),
-                    op,
+                    Op {
+                        line: line.clone(),
+                        ..op
+                    },
                 ),
             }
         }

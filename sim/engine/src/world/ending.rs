@@ -78,6 +78,9 @@ impl World {
 
     fn end_faults(&mut self) {
         let now = self.env.queue.now();
+        if let Some(playback) = &mut self.env.playback {
+            playback.have_faults_ended = true;
+        }
         self.heal();
         self.ending.healed_at = now;
         self.ending.committed_before = self.ensemble.oracles.ledger.entries().len();

@@ -125,6 +125,24 @@ impl Fault {
         Fault::ROWS.iter().map(line).collect()
     }
 
+    /// Each statement's name, with the placeholder of a machine that directly follows it.
+    pub(crate) fn beginnings() -> impl Iterator<Item = String> {
+        let rows = Fault::ROWS.iter().filter_map(|row| match row.usage {
+            [] | ["", ..] => None,
+            [name, machine @ ("SERVER" | "CLIENT" | "MACHINE"), ..] => {
+                Some(format!("{name} {machine}"))
+            }
+            [name, ..] => Some((*name).to_owned()),
+        });
+        let partitions = [
+            "isolate SERVER",
+            "mute MACHINE",
+            "part MACHINE",
+            "separate SERVER",
+        ];
+        rows.chain(partitions.map(str::to_owned))
+    }
+
     /// The servers that the fault names, in the order of its fields.
     pub fn servers(&self) -> Vec<usize> {
         let mut servers = Vec::new();

@@ -54,3 +54,54 @@ pub(super) fn strip_if_possible(text: &str) -> Option<&str> {
         (last == word).then_some(rest)
     })
 }
+
+/// Splits at the first `separator` that is not within quotes.
+pub(super) fn split_once_unquoted<'t>(
+    text: &'t str,
+    separator: &str,
+) -> Option<(&'t str, &'t str)> {
+    let mut is_quoted = false;
+    let mut letters = text.char_indices();
+    while let Some((at, letter)) = letters.next() {
+        if !is_quoted && let Some(rest) = text[at..].strip_prefix(separator) {
+            return Some((&text[..at], rest));
+        }
+        match letter {
+            '\\' if is_quoted => drop(letters.next()),
+            '"' => is_quoted = !is_quoted,
+            _ => {}
+        }
+    }
+    None
+}
+
+/// The parts of a multi, or of its reply. Any other request or reply has one part.
+pub(super) fn parts(mut text: &str) -> Vec<&str> {
+    let mut parts = Vec::new();
+    while let Some((part, rest)) = split_once_unquoted(text, " ; ") {
+        parts.push(part);
+        text = rest;
+    }
+    parts.push(text);
+    parts
+}
+
+/// Only whole words match, so `version 1` is not found in `version 12`, nor `/a` in `/a/b`.
+pub(super) fn begins_with(text: &str, beginning: &str) -> bool {
+    text.strip_prefix(beginning).is_some_and(|rest| {
+        rest.is_empty() || rest.starts_with([' ', ',', ':']) || rest.starts_with("; ")
+    })
+}
+
+/// Makes control characters visible, so that a terminal does not act on them.
+pub fn escape_controls(text: &str) -> String {
+    let mut escaped = String::new();
+    for letter in text.chars() {
+        if letter.is_control() {
+            escaped.extend(letter.escape_default());
+        } else {
+            escaped.push(letter);
+        }
+    }
+    escaped
+}

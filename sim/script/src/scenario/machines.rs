@@ -62,7 +62,7 @@ pub fn unknown_machine(fault: &Fault, knobs: &Settings) -> Option<Machine> {
         .find_map(|machine| unknown(machine, knobs))
 }
 
-fn unknown(machine: Machine, knobs: &Settings) -> Option<Machine> {
+pub(super) fn unknown(machine: Machine, knobs: &Settings) -> Option<Machine> {
     let is_unknown = match machine {
         Machine::Server(server) => server >= knobs.server_machines(),
         Machine::Client(client) => client >= knobs.clients,

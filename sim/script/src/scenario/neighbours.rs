@@ -14,6 +14,13 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), ReadError> {
             what: "`when` lines cannot be played with neighbours".to_owned(),
         });
     }
+    let forbidden = scenario.expected_lines.iter().find(|it| it.is_forbidden);
+    if let Some(first) = forbidden.filter(|_| has_neighbours) {
+        return Err(ReadError {
+            line: first.number,
+            what: "`expect no` cannot be checked with neighbours, whose transcript has other wordings; expect a line that must appear".to_owned(),
+        });
+    }
     let mut paths = BTreeSet::new();
     for (line, action) in scenario.actions() {
         let what = match action {
@@ -24,6 +31,7 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), ReadError> {
                 }
                 _ => continue,
             },
+            What::Ask { .. } if has_neighbours && line.reply.is_some() => "a stated reply cannot be checked with neighbours; use an `expect` line".to_owned(),
             What::Ask { ask, .. } if !has_neighbours || is_supported(&ask, &mut paths) => continue,
             What::Ask { .. } => "with neighbours, clients can only `close`, and `create` persistent znodes with distinct paths".to_owned(),
         };

@@ -35,7 +35,7 @@ impl Scenario {
                     "at {}: {} {words}{}",
                     Time(op.at),
                     client_name(op.client),
-                    marker(&op.line)
+                    ending(&op.line)
                 ));
             } else {
                 let injection = faults.next().expect("it was seen");
@@ -43,7 +43,7 @@ impl Scenario {
                     "at {}: {}{}",
                     Time(injection.at),
                     injection.fault,
-                    marker(&injection.line)
+                    ending(&injection.line)
                 ));
             }
         }
@@ -57,12 +57,12 @@ impl Scenario {
             lines.push(format!(
                 "when {}: {words}{}",
                 anchored.fact,
-                marker(&anchored.line)
+                ending(&anchored.line)
             ));
         }
         lines.push(format!("faults end at {}", Time(script.knobs.faults_end)));
         for line in &self.expected_lines {
-            lines.push(format!("expect {}", line.text));
+            lines.push(line.to_string());
         }
         lines.push(match &self.expect {
             Expect::Pass => "expect pass".to_owned(),
@@ -117,8 +117,10 @@ impl Scenario {
     }
 }
 
-fn marker(line: &Line) -> &'static str {
-    if line.is_optional { " if possible" } else { "" }
+/// What follows the action.
+fn ending(line: &Line) -> String {
+    let reply = line.reply.as_ref().map(|reply| format!(" -> {reply}"));
+    reply.unwrap_or_default() + if line.is_optional { " if possible" } else { "" }
 }
 
 fn as_value(value: &impl serde::Serialize) -> Value {

@@ -1,15 +1,14 @@
 //! Parses scenario files (`docs/scenarios.md`). A knob is a setting; noise is low-level randomness,
 //! such as latency.
 
-use super::compat;
-use super::layout::{first_word, strip_if_possible, without_comment};
-use super::{Anchored, Expect, ExpectedLine, Fact, Scenario, Verdict, What, requests};
+use super::layout::{first_word, split_once_unquoted, strip_if_possible, without_comment};
+use super::{Anchored, Expect, ExpectedLine, Fact, Scenario, StatedReply, Verdict, What, requests};
+use super::{compat, knobs};
 use crate::fault::Injection;
 use crate::options::Profile;
-use crate::script::{Line, Op, Script};
+use crate::script::{Ask, Line, Op, Script};
 use crate::settings::Settings;
 use crate::words::{Parsed, SyntaxError, Words, duration, invalid, numbered};
-use serde_json::Value;
 use sim_core::internal::{Domain, NoiseRules, Rule};
 use std::collections::BTreeMap;
 
@@ -104,6 +103,7 @@ impl Scenario {
         }
         super::machines::check(&scenario)?;
         super::neighbours::check(&scenario)?;
+        super::promised::check(&mut scenario)?;
         scenario.script.ops.sort_by_key(|op| op.at);
         scenario.script.faults.sort_by_key(|injection| injection.at);
         Ok(scenario)
@@ -125,7 +125,7 @@ impl Scenario {
                 self.has_shipped_mechanisms = true;
                 words.end()
             }
-            "knob" => self.read_knob(rest),
+            "knob" => knobs::read(&mut self.script.knobs, rest),
             "noise" => self.read_noise(rest),
             "seed" => self.read_seed(rest),
             "at" | "when" => {
@@ -133,11 +133,25 @@ impl Scenario {
                     return invalid("expected a colon, and then a request or a fault");
                 };
                 let optional = strip_if_possible(what);
-                let what = optional.unwrap_or(what).trim();
+                let (what, reply) = read_action(optional.unwrap_or(what).trim())?;
+                let is_request = matches!(
+                    what,
+                    What::Ask {
+                        ask: Ask::Request(_),
+                        ..
+                    }
+                );
+                if is_request && reply.is_none() && split_once_unquoted(text, "->").is_some() {
+                    let what =
+                        "this `->` is part of a path; to state a reply, put spaces around it"
+                            .to_owned();
+                    self.warnings.push(ReadError { line: number, what });
+                }
                 let line = Line {
                     number,
                     text: text.to_owned(),
                     is_optional: optional.is_some(),
+                    reply,
                 };
                 if verb == "at" {
                     self.read_at(trigger, what, line)
@@ -176,37 +190,6 @@ impl Scenario {
         Ok(())
     }
 
-    fn read_knob(&mut self, rest: &str) -> Parsed<()> {
-        let Some((name, value)) = rest.split_once('=') else {
-            return invalid("a knob has a name, `=` and a value");
-        };
-        let Some(name) = compat::knob_name(name.trim()) else {
-            return Ok(());
-        };
-        let mut value: Value = from_json(value.trim())?;
-        compat::upgrade_knob(name, &mut value);
-        check_range(name, &value)?;
-        let knobs = serde_json::to_value(&self.script.knobs).expect("knobs are plain data");
-        let Value::Object(mut knobs) = knobs else {
-            unreachable!("knobs have names");
-        };
-        // `migration` is a valid knob, but is not serialized while it is unset.
-        if knobs.insert(name.to_owned(), value).is_none() && name != "migration" {
-            let names: Vec<&str> = knobs
-                .keys()
-                .map(String::as_str)
-                .filter(|known| *known != name)
-                .collect();
-            return invalid(format_args!(
-                "there is no knob `{name}`; the knobs are {}",
-                names.join(", ")
-            ));
-        }
-        self.script.knobs = serde_json::from_value(Value::Object(knobs))
-            .or_else(|error| invalid(format_args!("{name}: {error}")))?;
-        Ok(())
-    }
-
     fn read_noise(&mut self, rest: &str) -> Parsed<()> {
         let (name, rule) = first_word(rest);
         let domain: Domain = from_json(&format!("{name:?}"))?;
@@ -231,9 +214,9 @@ impl Scenario {
         words.end()
     }
 
-    fn read_at(&mut self, trigger: &str, what: &str, line: Line) -> Parsed<()> {
+    fn read_at(&mut self, trigger: &str, what: What, line: Line) -> Parsed<()> {
         let at = duration(trigger.trim())?;
-        match read_action(what)? {
+        match what {
             What::Ask { client, ask } => self.script.ops.push(Op {
                 at,
                 client,
@@ -250,11 +233,10 @@ impl Scenario {
         Ok(())
     }
 
-    fn read_when(&mut self, trigger: &str, what: &str, line: Line) -> Parsed<()> {
+    fn read_when(&mut self, trigger: &str, what: What, line: Line) -> Parsed<()> {
         let words = &mut Words::of(trigger)?;
         let fact = Fact::read(words)?;
         words.end()?;
-        let what = read_action(what)?;
         self.anchored.push(Anchored { fact, what, line });
         Ok(())
     }
@@ -268,7 +250,7 @@ impl Scenario {
         let Ok(verdict) = from_json(&format!("{word:?}")) else {
             return invalid(
                 "`expect` takes `pass`, `void`, a rule such as `safety \"S21\"`, or the beginning \
-                 of a transcript line without its time, such as `s2 is leading`",
+                 of a transcript line without its time, such as `s2 is leading` or `no s2 is leading`",
             );
         };
         self.expect = match verdict {
@@ -307,37 +289,36 @@ fn setting_of(line: &str) -> Option<String> {
     }
 }
 
-/// Rejects the values with which a run would hang or panic.
-fn check_range(knob: &str, value: &Value) -> Parsed<()> {
-    let mut clients = value["clients"].as_array().into_iter().flatten();
-    if knob == "degraded" && clients.any(|client| client["server"] == 0) {
-        return invalid(format_args!("servers are numbered from 1"));
-    }
-    let (least, unit) = match knob {
-        "tick" | "failover_timeout" => (1_000, " microseconds"),
-        "scrub_interval" | "think_time" => (1, " microsecond"),
-        "servers" | "init_limit" | "sync_limit" | "backlog_bytes_max" | "chunk_bytes"
-        | "counter_max" | "first_counter" => (1, ""),
-        _ => return Ok(()),
-    };
-    if value.as_u64().is_some_and(|value| value < least) {
-        return invalid(format_args!("`{knob}` must be at least {least}{unit}"));
-    }
-    Ok(())
-}
-
-fn read_action(line: &str) -> Parsed<What> {
+fn read_action(line: &str) -> Parsed<(What, Option<StatedReply>)> {
     let (first, rest) = first_word(line);
     if first == "do" {
-        return compat::fault(rest).map(What::Do);
+        return Ok((What::Do(compat::fault(rest)?), None));
     }
-    if let Ok(client) = numbered(first, "c") {
-        let words = &mut Words::of(rest)?;
-        let ask = requests::read(words)?;
-        words.end()?;
-        return Ok(What::Ask { client, ask });
+    let Ok(client) = numbered(first, "c") else {
+        return Ok((What::Do(line.parse()?), None));
+    };
+    let words = &mut Words::of(rest)?;
+    let ask = requests::read(words)?;
+    if !words.accept("->") {
+        words.end().or_else(|error| {
+            invalid(format_args!(
+                "{error}; the syntax is `CLIENT REQUEST [-> REPLY] [if possible]`"
+            ))
+        })?;
+        return Ok((What::Ask { client, ask }, None));
     }
-    line.parse().map(What::Do)
+    let reply = match (&ask, words.offset().map(|at| &rest[at..])) {
+        (_, None) => return invalid("expected a reply after `->`, such as `ok` or `no reply`"),
+        (Ask::Request(_), Some(reply)) => Some(StatedReply::new(reply)),
+        // The transcript says this of every `close`, so there is nothing to check.
+        (Ask::Close, Some("closing")) => None,
+        (Ask::Close, Some(_)) => {
+            return invalid(format_args!(
+                "`close` has no reply to state; write `expect {first} has closed its session`"
+            ));
+        }
+    };
+    Ok((What::Ask { client, ask }, reply))
 }
 
 fn from_json<T: serde::de::DeserializeOwned>(text: &str) -> Parsed<T> {

@@ -269,7 +269,7 @@ fn print_watch(watch: Option<Watcher>) -> Result<&'static str, String> {
 }
 
 /// `null`, `"bytes"` or `"bytes" times 9`.
-fn read_data(words: &mut Words) -> Parsed<Option<Vec<u8>>> {
+pub(super) fn read_data(words: &mut Words) -> Parsed<Option<Vec<u8>>> {
     match words.next() {
         Some(Word::Plain(word)) if word == "null" => Ok(None),
         Some(Word::Quoted(bytes)) => {

@@ -8,6 +8,7 @@ use crate::{exit, failure, internal_error, usage_error};
 use clap::Args;
 use serde_json::json;
 use sim::{Delay, Outcome, Profile, Scenario, Tracing, Verdict};
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -87,7 +88,7 @@ fn run_and_print(scenario: &mut Scenario, play: &Play<'_>) -> Result<Verdict, St
     if play.is_json {
         println!("{}", as_json(&name, &outcome, delay, cpu_ms() - before));
     } else {
-        print_transcript(&name, &outcome, delay);
+        print_transcript(&name, scenario, &outcome, delay);
     }
     if !play.views.is_empty() {
         let traced = sim::trace_scenario(scenario, Tracing::Full);
@@ -115,7 +116,7 @@ fn quoted(path: &str) -> String {
     format!("'{}'", path.replace('\'', r"'\''"))
 }
 
-fn print_transcript(name: &str, outcome: &Outcome, delay: Option<Delay>) {
+fn print_transcript(name: &str, scenario: &Scenario, outcome: &Outcome, delay: Option<Delay>) {
     match (&outcome.surprise, outcome.report.void_reason) {
         (None, None) => println!("Passed: {name} ran as expected"),
         (None, Some(reason)) => {
@@ -133,12 +134,43 @@ fn print_transcript(name: &str, outcome: &Outcome, delay: Option<Delay>) {
     if let Some(delay) = delay {
         println!("{delay}");
     }
+    if !scenario.has_shipped_mechanisms {
+        println!(
+            "Note: this file has no `shipped mechanisms` statement, so a real server may answer \
+             differently. Adding the statement changes the run."
+        );
+    }
     if outcome.missing.is_some() {
         println!("The whole transcript:");
     }
-    for line in &outcome.transcript {
-        println!("{line}");
+    for (line, omitted) in fold_failed_attempts(&outcome.transcript) {
+        match omitted {
+            0 => println!("{line}"),
+            1 => println!("{line} (and 1 more failed attempt)"),
+            _ => println!("{line} (and {omitted} more failed attempts)"),
+        }
     }
+}
+
+/// Keeps the first of a client's consecutive `cannot connect` lines, with the number of the others.
+fn fold_failed_attempts(transcript: &[String]) -> Vec<(&str, usize)> {
+    let mut lines: Vec<(&str, usize)> = Vec::new();
+    // By client: the index in `lines` of its last line, if that is a failed attempt.
+    let mut attempts = BTreeMap::<&str, usize>::new();
+    for line in transcript {
+        let mut words = line.split_whitespace().skip(1);
+        let who = words.next().unwrap_or_default();
+        if !who.starts_with('c') || words.take(2).ne(["cannot", "connect"]) {
+            attempts.remove(who);
+        } else if let Some(first) = attempts.get(who) {
+            lines[*first].1 += 1;
+            continue;
+        } else {
+            attempts.insert(who, lines.len());
+        }
+        lines.push((line, 0));
+    }
+    lines
 }
 
 /// The object of a seed's run, with the scenario's own results.

@@ -5,6 +5,7 @@ use crate::run::cores;
 use crate::{exit, failure, usage_error};
 use clap::Args;
 use sim::{Expect, Scenario, Verdict};
+use sim_script::scenario::escape_controls;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -20,7 +21,7 @@ pub(crate) struct Options {
 }
 
 /// Only a violated rule fails. Other mechanisms change the timing, so an action may be skipped,
-/// and an expected line may be missing.
+/// and an expected line or a stated reply may not hold.
 pub(crate) fn run(options: &Options) -> ExitCode {
     let scenarios = match read(&options.paths) {
         Ok(scenarios) => Arc::new(scenarios),
@@ -56,17 +57,18 @@ pub(crate) fn run(options: &Options) -> ExitCode {
             println!("Skipped: line {line} of {name}, because {why}");
             skipping += 1;
         }
-        if let Some(line) = outcome.missing {
-            println!(
-                "Missing: line {} of {name}, `expect {}`",
-                line.number, line.text
-            );
-            missing += 1;
+        if let Some(line) = &outcome.missing {
+            let text = escape_controls(&line.to_string());
+            println!("Missing: line {} of {name}, `{text}`", line.number);
         }
+        for contradiction in &outcome.contradictions {
+            println!("Differs: {name}: {contradiction}");
+        }
+        missing += usize::from(outcome.missing.is_some() || !outcome.contradictions.is_empty());
     }
     println!(
         "Scenarios with the shipped mechanisms: {} ran, {} failed, {voids} void, \
-         {skipping} with a skipped action, {missing} without an expected line.",
+         {skipping} with a skipped action, {missing} with an unmet expectation.",
         scenarios.len(),
         failures.len()
     );

@@ -25,8 +25,10 @@ use sim_trace::trace::Kind;
 use zk_types::{ErrorCode, RecordBody, Zxid};
 
 impl SimClient {
+    /// `is_timeout` tells whether the client's own timer caused them.
     pub(super) fn apply_outputs(
         &mut self,
+        is_timeout: bool,
         taps: &mut [Tap],
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
@@ -180,7 +182,7 @@ impl SimClient {
                         recipe.on_watch_end(ticket);
                     }
                 }
-                Output::State(state) => self.on_state_change(state, cx)?,
+                Output::State(state) => self.on_state_change(state, is_timeout, cx)?,
                 Output::ConnectionLost { server, loss } => {
                     if let Some(tap) = tap_before {
                         check_loss(&taps[tap], loss, now)?;
@@ -310,12 +312,13 @@ impl SimClient {
     fn on_state_change(
         &mut self,
         state: ConnectionState,
+        is_timeout: bool,
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
         let now = cx.queue.now();
         cx.trace_hash
             .push(now, 44, self.entity(), format!("{state:?}").as_bytes());
-        let text = describe_state(state, self.dialled);
+        let text = describe_state(state, self.dialled, is_timeout);
         cx.notes.transcript.on_session(self.session(), self.index);
         cx.notes.add_as(Kind::Session, now, self.name(), text);
         match state {
@@ -417,12 +420,15 @@ fn describe_loss(loss: Loss) -> &'static str {
     }
 }
 
-fn describe_state(state: ConnectionState, server: usize) -> String {
+fn describe_state(state: ConnectionState, server: usize, is_timeout: bool) -> String {
     let server = server_name(server);
     match state {
         ConnectionState::Connecting => "is connecting".into(),
         ConnectionState::Connected => format!("is connected to {server}"),
         ConnectionState::ConnectedReadOnly => format!("is connected read-only to {server}"),
+        ConnectionState::Over(End::Expired) if is_timeout => {
+            "has an expired session: it gave up".into()
+        }
         ConnectionState::Over(End::Expired) => "has an expired session".into(),
         ConnectionState::Over(End::Closed) => "has closed its session".into(),
         ConnectionState::Over(_) => "was rejected".into(),

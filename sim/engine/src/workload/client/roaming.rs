@@ -108,7 +108,7 @@ impl SimClient {
                 Rule::NoClientPanic.violated(seen).client(self.index)
             },
         )?;
-        self.apply_outputs(taps, cx)?;
+        self.apply_outputs(false, taps, cx)?;
         Rule::ServerList.checked();
         match self.machine.server() {
             Some(server) if !names.contains(&server_name(server)) && !self.is_closing => {

@@ -1,0 +1,96 @@
+//! Reads a `knob` statement, which changes one setting.
+
+use super::compat;
+use super::layout::escape_controls;
+use crate::settings::Settings;
+use crate::words::{Parsed, invalid};
+use serde_json::{Map, Value};
+
+/// `text` is what follows the word `knob`.
+pub(super) fn read(settings: &mut Settings, text: &str) -> Parsed<()> {
+    let Some((name, text)) = text.split_once('=') else {
+        return invalid("a knob has a name, `=` and a value, as in `knob tick = 200000`");
+    };
+    let Some(name) = compat::knob_name(name.trim()) else {
+        return Ok(());
+    };
+    let mut knobs = by_name(settings);
+    // `migration` is a valid knob, but is not serialized while it is unset.
+    if !knobs.contains_key(name) && name != "migration" {
+        let names = Vec::from_iter(knobs.keys().map(String::as_str)).join(", ");
+        return invalid(format_args!(
+            "there is no knob `{name}`; the knobs are {names}"
+        ));
+    }
+    let advice = || format!("for example, write `knob {name} = {}`", example(name));
+    let wrong = |error: serde_json::Error| {
+        // Only these messages help: they name the choices. The others speak of Rust's types.
+        let error = error.to_string();
+        let detail = match error.starts_with("unknown ") || error.starts_with("missing ") {
+            true => format!(" ({})", error.replace("unknown variant", "unknown word")),
+            false => String::new(),
+        };
+        escape_controls(&format!(
+            "`{}` is not a valid value of `{name}`{detail}; {}",
+            text.trim(),
+            advice()
+        ))
+    };
+    let mut value = serde_json::from_str(text.trim())
+        .map_err(wrong)
+        .or_else(invalid)?;
+    compat::upgrade_knob(name, &mut value);
+    check_range(name, &value).or_else(|error| invalid(format_args!("{error}; {}", advice())))?;
+    knobs.insert(name.to_owned(), value);
+    *settings = serde_json::from_value(Value::Object(knobs))
+        .map_err(wrong)
+        .or_else(invalid)?;
+    Ok(())
+}
+
+fn by_name(settings: &Settings) -> Map<String, Value> {
+    let Ok(Value::Object(knobs)) = serde_json::to_value(settings) else {
+        unreachable!("knobs are plain data with names");
+    };
+    knobs
+}
+
+/// A valid value: the default, unless that is empty and so shows nothing.
+fn example(knob: &str) -> String {
+    let example = match knob {
+        "read_only" => r#""on""#,
+        "failover_timeout" | "scrub_interval" | "undo_window" | "probes" | "adversary"
+        | "first_counter" | "turn_budget" => "100000",
+        "weights" => "[2,1,1]",
+        "earlier_handshakes" => "[0]",
+        "memory_limits" => "[1048576,1048576,1048576]",
+        "faults" => r#"[["process-crash",10]]"#,
+        "targets" => r#"["bootstrap"]"#,
+        "crowd" => r#"{"turn_work":256,"turn_time":2000}"#,
+        "degraded" => r#"{"clients":[{"server":1,"timeout":4000000}]}"#,
+        "migration" => {
+            r#"{"release":"V3_9","observers":0,"allows_all_words":true,"aborts":false,"phrases_only":false}"#
+        }
+        _ => return by_name(&Settings::default())[knob].to_string(),
+    };
+    example.to_owned()
+}
+
+/// Rejects the values with which a run would hang or panic.
+fn check_range(knob: &str, value: &Value) -> Parsed<()> {
+    let mut clients = value["clients"].as_array().into_iter().flatten();
+    if knob == "degraded" && clients.any(|client| client["server"] == 0) {
+        return invalid(format_args!("servers are numbered from 1"));
+    }
+    let (least, unit) = match knob {
+        "tick" | "failover_timeout" => (1_000, " microseconds"),
+        "scrub_interval" | "think_time" => (1, " microsecond"),
+        "servers" | "init_limit" | "sync_limit" | "backlog_bytes_max" | "chunk_bytes"
+        | "counter_max" | "first_counter" => (1, ""),
+        _ => return Ok(()),
+    };
+    if value.as_u64().is_some_and(|value| value < least) {
+        return invalid(format_args!("`{knob}` must be at least {least}{unit}"));
+    }
+    Ok(())
+}
