@@ -51,6 +51,12 @@ const POM: &str = r#"<project xmlns="http://maven.apache.org/POM/4.0.0">
       <artifactId>slf4j-simple</artifactId>
       <version>2.0.13</version>
     </dependency>
+    <!-- Otherwise metrics-core selects version 1.7, which finds no logger. -->
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+      <version>2.0.13</version>
+    </dependency>
   </dependencies>
 </project>
 "#;
@@ -60,6 +66,8 @@ const LOGGING: [&str; 2] = [
     "-Dorg.slf4j.simpleLogger.showDateTime=true",
     "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 ];
+/// The JVM flag for a client whose output is checked, and so must not contain its log.
+pub(crate) const NO_LOGGING: &str = "-Dorg.slf4j.simpleLogger.defaultLogLevel=off";
 /// JVM flags for functional tests. They skip fsync, because no test simulates a power loss.
 const TEST_FLAGS: [&str; 3] = ["-Xmx512m", "-XX:+UseSerialGC", "-Dzookeeper.forceSync=no"];
 /// JVM flags for benchmarks: the heap holds millions of znodes, but is small enough to avoid
@@ -78,12 +86,17 @@ pub(crate) fn jars() -> Result<PathBuf> {
     );
     let folder = target().join("interop").join(format!("apache-{version}"));
     let complete = folder.join("complete");
-    if !complete.is_file() {
+    let jars = folder.join("jars");
+    if !fs::read_to_string(&complete).is_ok_and(|fetched| fetched == POM) {
         ensure!(
             exists("mvn"),
             "there is no mvn: install Maven, which fetches Apache ZooKeeper {version}"
         );
         println!("fetching Apache ZooKeeper {version}");
+        if jars.exists() {
+            // The jars of an earlier POM would stay on the class path.
+            fs::remove_dir_all(&jars)?;
+        }
         fs::create_dir_all(&folder)?;
         fs::write(folder.join("pom.xml"), POM.replace("VERSION", &version))?;
         output(
@@ -93,9 +106,9 @@ pub(crate) fn jars() -> Result<PathBuf> {
                 .arg("-DoutputDirectory=jars"),
         )
         .context("Maven does not fetch Apache ZooKeeper")?;
-        fs::write(complete, "")?;
+        fs::write(complete, POM)?;
     }
-    Ok(folder.join("jars"))
+    Ok(jars)
 }
 
 /// The version and the class path for benchmarks: the newest release, unless the variable `APACHE`

@@ -143,6 +143,7 @@ struct Apache {
 impl Apache {
     fn start() -> Result<Apache> {
         let mut java = program("java");
+        java.arg(apache::NO_LOGGING);
         java.args([
             "-Xmx128m",
             "-XX:+UseSerialGC",

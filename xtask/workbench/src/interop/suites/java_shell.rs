@@ -45,7 +45,7 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
     let shell = |server: &str| -> Command {
         let mut command = program("java");
         command.args(["-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]);
-        command.arg("-Dorg.slf4j.simpleLogger.defaultLogLevel=off");
+        command.arg(apache::NO_LOGGING);
         let streams = ["file", "stdout", "stderr"];
         command.args(streams.map(|stream| format!("-D{stream}.encoding=UTF-8")));
         command.arg("-cp").arg(jars.join("*"));

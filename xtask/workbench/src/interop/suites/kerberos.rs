@@ -83,6 +83,7 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
 /// A `java` command with Apache's classes and the JAAS file `login`.
 fn java(jars: &Path, kdc: &Kdc, login: &Path) -> Command {
     let mut command = program("java");
+    command.arg(apache::NO_LOGGING);
     command.args(["-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]);
     for (key, file) in [
         ("java.security.krb5.conf", &*kdc.config()),

@@ -63,6 +63,7 @@ fn java(jars: &Path, folder: &Path, servers: &Ensemble, report: &mut Report) -> 
             format!("Client {{ {module} required {options}; }};\n"),
         )?;
         let mut command = program("java");
+        command.arg(apache::NO_LOGGING);
         command.args(["-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]);
         // Apache's client disables DIGEST-MD5 in FIPS mode.
         command.arg("-Dzookeeper.fips-mode=false");

@@ -108,6 +108,7 @@ fn java(folder: &Path, kind: &'static str) -> Result<ClientCommand> {
     output(import.arg("-keystore").arg(&trust))?;
     Ok(Box::new(move |server, has_certificate| {
         let mut command = program("java");
+        command.arg(apache::NO_LOGGING);
         command.args(["-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]);
         let mut set = |key: &str, value: &str| {
             command.arg(format!("-Dzookeeper.{key}={value}"));
