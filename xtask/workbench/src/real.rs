@@ -6,8 +6,8 @@ pub(crate) mod instructions;
 pub(crate) mod network;
 
 use crate::apache;
-use crate::ensemble::{self, Ensemble};
-use crate::process::{build, target};
+use crate::ensemble::Ensemble;
+use crate::process::{cargo, executable, shared_build, target};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use instructions::Instruction;
@@ -31,7 +31,7 @@ pub(crate) struct Options {
     /// `A..B`; B is excluded.
     #[arg(long, value_parser = range)]
     seeds: Option<Range<u64>>,
-    /// Run against Apache servers, to validate the oracles.
+    /// Run against Apache servers, to compare their replies or to validate the oracles.
     #[arg(long)]
     apache: bool,
     /// Multiply all times, including ticks, by this factor; useful on a busy machine.
@@ -56,11 +56,11 @@ const POLL: Duration = Duration::from_millis(10);
 
 /// Runs all scenarios, and returns the exit code of the first that failed.
 pub(crate) fn run(options: &Options) -> Result<ExitCode> {
-    let player = build("sim", "real")?;
+    let player = binary("real", "VIVARIUM_PLAYER")?;
     let command = if options.apache {
         apache::command()?
     } else {
-        vec![ensemble::binary()?.into(), "serve".into()]
+        vec![binary("vivarium", "VIVARIUM")?.into(), "serve".into()]
     };
     let files = options
         .files
@@ -85,6 +85,15 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     };
     println!("{command}");
     Ok(ExitCode::from(code))
+}
+
+/// The program that the environment variable names, or else the one from the build that tests and
+/// simulations share. That server is fast enough for a scenario, and also checks its assertions.
+fn binary(name: &str, variable: &str) -> Result<PathBuf> {
+    match std::env::var_os(variable) {
+        Some(path) => Ok(std::path::absolute(path)?),
+        None => executable(shared_build(cargo().args(["build", "--bin", name]), &[])),
+    }
 }
 
 enum Scenario {
