@@ -7,6 +7,7 @@ mod check;
 mod evidence;
 mod logs;
 mod plan;
+mod request;
 #[cfg(test)]
 mod tests;
 
@@ -14,3 +15,4 @@ pub use self::check::{Finding, check};
 pub use self::evidence::{Blob, Chunk, Conversation, Evidence, Leadership, LogFile, Sender};
 pub use self::logs::durable;
 pub use self::plan::{Direction, Operation, Plan, Target};
+pub use self::request::SentRequest;

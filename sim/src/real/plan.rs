@@ -12,6 +12,7 @@ use sim_script::scenario::{Expect, Fact, Scenario, What};
 use sim_script::script::{Ask, Line, Script};
 use sim_script::settings::Settings;
 use std::fmt::Write as _;
+use std::ops::RangeInclusive;
 
 /// The kind of servers that a scenario is played against.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -77,6 +78,20 @@ pub enum Operation {
         /// How long.
         length: Micros,
     },
+    /// A client may use only one server until the faults end.
+    Point {
+        /// The client.
+        client: usize,
+        /// The server.
+        server: usize,
+    },
+    /// Clients lose their connections, and are paused.
+    Disconnect {
+        /// The clients.
+        clients: RangeInclusive<usize>,
+        /// How long they are paused.
+        length: Micros,
+    },
     /// A partition.
     Block {
         /// The blocked paths.
@@ -84,6 +99,15 @@ pub enum Operation {
         /// How long.
         length: Micros,
     },
+}
+
+impl Operation {
+    fn is_for_clients(&self) -> bool {
+        !matches!(
+            self,
+            Operation::Kill { .. } | Operation::Pause { .. } | Operation::Block { .. }
+        )
+    }
 }
 
 /// A scenario as real servers can play it.
@@ -155,7 +179,9 @@ impl Plan {
             let operation = translator.operation(&injection.fault);
             timed.extend(operation.map(|it| (injection.at * slower, it, injection.line.clone())));
         }
-        timed.sort_by_key(|(at, ..)| *at);
+        // A simulated request takes time to reach a server, so it meets every fault of the same
+        // instant. A real one could outrun them.
+        timed.sort_by_key(|(at, operation, line)| (*at, operation.is_for_clients(), line.number));
         let mut anchored = Vec::new();
         for line in &scenario.anchored {
             let operation = match &line.what {
@@ -342,6 +368,15 @@ impl Translator {
             }),
             Fault::PauseClient { client, duration } => Some(Operation::PauseClient {
                 client: *client,
+                length: duration * slower,
+            }),
+            &Fault::Point { client, server } => Some(Operation::Point { client, server }),
+            Fault::Disconnect {
+                first,
+                last,
+                duration,
+            } => Some(Operation::Disconnect {
+                clients: *first..=*last,
                 length: duration * slower,
             }),
             Fault::Partition {

@@ -1,12 +1,17 @@
 //! A `client-core` client on a real socket, whose traffic is captured.
 
-use client_core::{Client, ClientConfig, ClientRequest, ConnectionState, Input, Output, Ticket};
+use client_core::{
+    Client, ClientConfig, ClientRequest, ConnectionState, End, EventKind, Input, Output, Roster,
+    Ticket, Unreachable, WatchedEvent,
+};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use sim::real::{Blob, Chunk, Conversation, Sender};
-use sim::{Ask, Micros};
+use sim::real::{Blob, Chunk, Conversation, Sender, SentRequest};
+use sim::{Ask, Line, Micros};
 use sim_script::bound::Bound;
-use std::collections::VecDeque;
+use sim_script::names::server_name;
+use sim_script::scenario::print_request;
+use std::collections::{BTreeMap, VecDeque};
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
@@ -37,21 +42,30 @@ impl Capture {
 
 /// An event to log.
 pub(crate) enum ClientEvent {
-    State(ConnectionState),
-    Lost { server: usize, why: String },
+    /// What follows the client's name in the transcript.
+    Text(String),
+    Watch(WatchedEvent),
 }
 
 pub(crate) struct RealClient {
     index: usize,
     /// The servers that the client may use, with the addresses of their proxies.
     servers: Vec<(usize, SocketAddr)>,
+    /// The only one of them that it uses for now.
+    home: Option<usize>,
+    /// The server of the latest connection.
+    dialled: usize,
     machine: Client,
     timeout: Micros,
     socket: Option<TcpStream>,
+    /// Whether the connection was cut, and the paused client has yet to notice.
+    is_cut: bool,
     conversation: Option<usize>,
     unsent: VecDeque<u8>,
     next_ticket: u64,
     pending: usize,
+    /// The requests that come from a scenario's lines.
+    pub(crate) requests: BTreeMap<Ticket, SentRequest>,
     /// Requests that a server answered.
     pub(crate) answered: u64,
     paused_until: Micros,
@@ -68,11 +82,15 @@ impl RealClient {
             index,
             servers,
             timeout,
+            home: None,
+            dialled: 0,
             socket: None,
+            is_cut: false,
             conversation: None,
             unsent: VecDeque::new(),
             next_ticket: 0,
             pending: 0,
+            requests: BTreeMap::new(),
             answered: 0,
             paused_until: 0,
             new_session_at: None,
@@ -94,6 +112,29 @@ impl RealClient {
         self.paused_until = until;
     }
 
+    /// Closes the connection. The client notices when it next runs.
+    pub(crate) fn cut(&mut self) {
+        if self.socket.is_some() {
+            self.disconnect();
+            self.is_cut = true;
+        }
+    }
+
+    /// Restricts this and later sessions to one server; `None` allows all servers again.
+    pub(crate) fn point_at(&mut self, home: Option<usize>, now: Micros, capture: &mut Capture) {
+        if std::mem::replace(&mut self.home, home) == home {
+            return;
+        }
+        let names = Vec::from_iter((0..self.servers.len()).map(server_name));
+        // A roster numbers the servers in the order in which it first sees them.
+        let mut roster = Roster::new(&names);
+        if let Some(home) = home {
+            roster.replace(&names[home..=home]);
+        }
+        self.machine.use_servers(Instant::from_micros(now), &roster);
+        self.apply_outputs(false, now, capture);
+    }
+
     /// Records that the current connection stayed open until the end of the run.
     pub(crate) fn mark_open(&self, capture: &mut Capture) {
         if let (true, Some(conversation)) = (self.is_connected(), self.conversation) {
@@ -106,13 +147,36 @@ impl RealClient {
         self.new_session_at.is_none() && self.paused_until <= now
     }
 
-    pub(crate) fn execute(&mut self, ask: &Ask, now: Micros, capture: &mut Capture) {
+    pub(crate) fn execute(&mut self, ask: &Ask, line: &Line, now: Micros, capture: &mut Capture) {
         if !self.can_execute(now) {
             return;
         }
+        let ticket = Ticket(self.next_ticket);
+        // The requests of a seed have no lines, and are too many to read.
+        if line.number > 0 {
+            let request = SentRequest {
+                line: line.clone(),
+                text: print_request(ask).unwrap_or_else(|_| "a request".to_owned()),
+                reply: None,
+            };
+            self.requests.insert(ticket, request);
+        }
         match ask {
             Ask::Request(request) => self.ask(request.clone(), now, capture),
-            Ask::Close => self.handle(Input::Close, now, capture),
+            Ask::Close => {
+                self.next_ticket += 1;
+                // The client's next state shows the outcome.
+                self.record_reply(ticket, now, "closing".to_owned());
+                self.handle(Input::Close, now, capture);
+            }
+        }
+    }
+
+    fn record_reply(&mut self, ticket: Ticket, now: Micros, reply: String) {
+        if let Some(request) = self.requests.get_mut(&ticket) {
+            let text = format!("{} -> {reply}", request.text);
+            self.events.push(ClientEvent::Text(text));
+            request.reply = Some((now, reply));
         }
     }
 
@@ -127,6 +191,9 @@ impl RealClient {
     pub(crate) fn poll(&mut self, now: Micros, capture: &mut Capture) {
         if self.paused_until > now {
             return;
+        }
+        if std::mem::take(&mut self.is_cut) {
+            self.handle(Input::Closed, now, capture);
         }
         if self.new_session_at.is_some_and(|at| at <= now) {
             self.begin_new_session(now, capture);
@@ -150,6 +217,8 @@ impl RealClient {
         self.pending = 0;
         let servers = self.servers.len();
         self.machine = machine(self.index, self.generation, servers, self.timeout);
+        let home = self.home.take();
+        self.point_at(home, now, capture);
         self.handle(Input::Timeout, now, capture);
     }
 
@@ -185,7 +254,12 @@ impl RealClient {
     }
 
     fn handle(&mut self, input: Input<'_>, now: Micros, capture: &mut Capture) {
+        let is_from_server = matches!(input, Input::Bytes(_));
         self.machine.handle(Instant::from_micros(now), input);
+        self.apply_outputs(is_from_server, now, capture);
+    }
+
+    fn apply_outputs(&mut self, is_from_server: bool, now: Micros, capture: &mut Capture) {
         let mut bound = Bound::default();
         while let Some(output) = self.machine.poll_output() {
             bound.step();
@@ -207,7 +281,12 @@ impl RealClient {
                     }
                 }
                 Output::Disconnect => self.disconnect(),
-                Output::Reply { zxid, .. } => {
+                Output::Reply {
+                    ticket,
+                    zxid,
+                    result,
+                } => {
+                    self.record_reply(ticket, now, sim_engine::reply_text(&result));
                     self.answered += u64::from(zxid.is_some());
                     self.pending = self.pending.saturating_sub(1);
                 }
@@ -216,15 +295,19 @@ impl RealClient {
                     if matches!(state, ConnectionState::Over(_)) {
                         self.new_session_at = Some(now + NEW_SESSION_AFTER);
                     }
-                    self.events.push(ClientEvent::State(state));
+                    let text = describe_state(state, self.dialled, is_from_server);
+                    self.events.push(ClientEvent::Text(text));
                 }
                 Output::ConnectionLost { server, loss } => {
                     let (server, _) = self.servers[server];
                     // Log only the first of a series of failed attempts.
                     if !std::mem::replace(&mut self.is_lost, true) {
-                        let why = format!("{loss:?}");
-                        self.events.push(ClientEvent::Lost { server, why });
+                        let text = format!("lost {}: {loss:?}", server_name(server));
+                        self.events.push(ClientEvent::Text(text));
                     }
+                }
+                Output::Event { event, .. } if event.kind != EventKind::None => {
+                    self.events.push(ClientEvent::Watch(event));
                 }
                 Output::Event { .. } | Output::WatchEnded { .. } => {}
             }
@@ -241,6 +324,7 @@ impl RealClient {
         });
         let Ok(socket) = socket else { return false };
         self.socket = Some(socket);
+        self.dialled = server;
         self.conversation = Some(capture.conversations.len());
         capture.conversations.push(Conversation {
             client: self.index,
@@ -253,6 +337,7 @@ impl RealClient {
 
     fn disconnect(&mut self) {
         self.socket = None;
+        self.is_cut = false;
         self.conversation = None;
         self.unsent.clear();
     }
@@ -263,11 +348,29 @@ fn machine(index: usize, generation: u8, servers: usize, timeout: Micros) -> Cli
         session_timeout: Duration::from_micros(timeout),
         backoff_min: Duration::from_millis(20),
         backoff_max: Duration::from_millis(400),
+        // As in the simulator, so that a scenario asks the same question in both.
+        unreachable: match index % 2 {
+            0 => Unreachable::GiveUp,
+            _ => Unreachable::KeepTrying,
+        },
         ..ClientConfig::new(servers)
     };
     let mut seed = [generation; 32];
     seed[0] = u8::try_from(index).unwrap_or(u8::MAX);
     Client::new(config, ChaCha8Rng::from_seed(seed))
+}
+
+fn describe_state(state: ConnectionState, server: usize, is_from_server: bool) -> String {
+    let server = server_name(server);
+    match state {
+        ConnectionState::Connecting => "is connecting".into(),
+        ConnectionState::Connected => format!("is connected to {server}"),
+        ConnectionState::ConnectedReadOnly => format!("is connected read-only to {server}"),
+        ConnectionState::Over(End::Expired) if is_from_server => "has an expired session".into(),
+        ConnectionState::Over(End::Expired) => "has an expired session: it gave up".into(),
+        ConnectionState::Over(End::Closed) => "has closed its session".into(),
+        ConnectionState::Over(End::AuthFailed) => "was rejected".into(),
+    }
 }
 
 fn is_retryable(error: &std::io::Error) -> bool {

@@ -18,7 +18,7 @@ const QUIET: Micros = 300_000;
 /// How often each client probes the service.
 const PROBES: usize = 3;
 
-/// Why service did not come back.
+/// Why service did not come back, or the run differs from its scenario.
 pub(crate) struct Failure {
     pub(crate) verdict: Verdict,
     pub(crate) rule: Rule,
@@ -42,7 +42,7 @@ impl Failure {
         }
     }
 
-    pub(crate) fn skipped(seen: String) -> Self {
+    pub(crate) fn scenario(seen: String) -> Self {
         Failure {
             verdict: Verdict::Harness,
             rule: Rule::ScenarioPlayed,
@@ -62,6 +62,7 @@ impl Runner {
             return Ok(Some(failure));
         }
         self.log("service is back");
+        self.shows_watch_events = false;
         for round in 0..PROBES {
             let now = self.clock.now();
             for (index, client) in self.clients.iter_mut().enumerate() {

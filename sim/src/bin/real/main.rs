@@ -48,7 +48,8 @@ fn main() -> ExitCode {
     {
         let name = arguments.file.display();
         eprintln!(
-            "warning: {name}: expected lines are not checked on real servers, only the rules"
+            "warning: {name}: expected lines are not checked on real servers, only stated replies \
+             and the rules"
         );
     }
     match run(&arguments, scenario.as_ref()) {

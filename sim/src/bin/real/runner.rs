@@ -23,7 +23,7 @@ enum Repair {
 
 pub(crate) struct Outcome {
     pub(crate) evidence: Evidence,
-    /// Why service did not come back, if it did not.
+    /// A failure that the evidence does not show.
     pub(crate) failure: Option<Failure>,
 }
 
@@ -46,8 +46,10 @@ pub(crate) struct Runner {
     repairs: Vec<(Micros, Repair)>,
     leaders: BTreeMap<u32, Leadership>,
     modes: Vec<Option<Mode>>,
-    /// The skipped lines that fail the scenario.
+    /// The skipped lines and wrong replies that fail the scenario.
     complaints: Vec<String>,
+    /// Off for a seed, and during the final probes, whose requests are not shown either.
+    pub(crate) shows_watch_events: bool,
     is_verbose: bool,
 }
 
@@ -77,6 +79,7 @@ impl Runner {
             repairs: Vec::new(),
             leaders: BTreeMap::new(),
             complaints: Vec::new(),
+            shows_watch_events: plan.timed.iter().all(|(.., line)| line.number > 0),
             modes: vec![None; plan.servers],
             plan,
             target,
@@ -88,20 +91,22 @@ impl Runner {
     }
 
     pub(crate) fn run(mut self) -> Result<Outcome, String> {
-        let now = self.clock.now();
-        for client in &mut self.clients {
-            client.start(now, &mut self.capture);
-        }
         let timed = std::mem::take(&mut self.plan.timed);
         // These come from `when` lines: they run in order, each as soon as its condition is true.
         let anchored = std::mem::take(&mut self.plan.anchored);
         let operations = timed.iter().map(|(_, operation, _)| operation);
         let paths = paths(operations.chain(anchored.iter().map(|(_, operation, _)| operation)));
         let (mut timed, mut anchored) = (timed.iter().peekable(), anchored.iter().peekable());
-        let mut now = 0;
+        // A client that first dialled another server than `point` names would leave a session there.
+        while let Some((_, operation, line)) = timed.next_if(|it| it.0 == 0) {
+            self.play(operation, line)?;
+        }
+        let mut now = self.clock.now();
+        for client in &mut self.clients {
+            client.start(now, &mut self.capture);
+        }
         while now < self.plan.ends {
-            self.poll()?;
-            now = self.clock.now();
+            now = self.poll()?;
             let ends = self.plan.ends;
             while let Some((_, operation, line)) = timed.next_if(|it| it.0 <= now.min(ends)) {
                 self.play(operation, line)?;
@@ -124,10 +129,23 @@ impl Runner {
         }
         self.heal()?;
         let mut failure = self.check_recovery(&paths)?;
+        self.check_replies();
         if failure.is_none() && !self.complaints.is_empty() {
-            failure = Some(Failure::skipped(self.complaints.join("\n")));
+            failure = Some(Failure::scenario(self.complaints.join("\n")));
         }
         self.finish(failure)
+    }
+
+    /// Runs after the recovery, so that a late reply can be told from a missing one.
+    fn check_replies(&mut self) {
+        for (index, client) in self.clients.iter().enumerate() {
+            for request in client.requests.values() {
+                if request.reply.is_none() {
+                    self.log(&format!("c{} {} -> no reply", index + 1, request.text));
+                }
+                self.complaints.extend(request.complaint(self.plan.ends));
+            }
+        }
     }
 
     fn finish(mut self, failure: Option<Failure>) -> Result<Outcome, String> {
@@ -155,8 +173,9 @@ impl Runner {
         Ok(Outcome { evidence, failure })
     }
 
-    /// Waits briefly, polls the clients and servers, and ends the faults that are due.
-    pub(crate) fn poll(&mut self) -> Result<(), String> {
+    /// Waits briefly, polls the clients and servers, and ends the faults that are due. Returns
+    /// the time up to which that is done.
+    pub(crate) fn poll(&mut self) -> Result<Micros, String> {
         self.clock.wait(POLL_INTERVAL);
         let now = self.clock.now();
         for client in &mut self.clients {
@@ -172,7 +191,7 @@ impl Runner {
             }
             self.repair(repair)?;
         }
-        Ok(())
+        Ok(now)
     }
 
     fn repair(&mut self, repair: Repair) -> Result<(), String> {
@@ -259,7 +278,7 @@ impl Runner {
     fn play(&mut self, operation: &Operation, line: &Line) -> Result<(), String> {
         match self.refusal_of(operation) {
             Some(why) => self.skip(line, why),
-            None => self.perform(operation)?,
+            None => self.perform(operation, line)?,
         }
         Ok(())
     }
@@ -295,17 +314,21 @@ impl Runner {
             Operation::Pause { server, .. } => {
                 self.is_paused[server].then_some("the server was paused already")
             }
-            Operation::Kill { .. } | Operation::PauseClient { .. } | Operation::Block { .. } => {
-                None
-            }
+            Operation::Disconnect { ref clients, .. } => (clients.is_empty()
+                || *clients.end() >= self.plan.clients)
+                .then_some("there are no such clients"),
+            Operation::Kill { .. }
+            | Operation::PauseClient { .. }
+            | Operation::Point { .. }
+            | Operation::Block { .. } => None,
         }
     }
 
-    fn perform(&mut self, operation: &Operation) -> Result<(), String> {
+    fn perform(&mut self, operation: &Operation, line: &Line) -> Result<(), String> {
         let now = self.clock.now();
         match operation {
             Operation::Ask { client, ask } => {
-                self.clients[*client].execute(ask, now, &mut self.capture);
+                self.clients[*client].execute(ask, line, now, &mut self.capture);
             }
             Operation::Kill {
                 server,
@@ -321,6 +344,17 @@ impl Runner {
             Operation::PauseClient { client, length } => {
                 self.log(&format!("c{} is paused", client + 1));
                 self.clients[*client].pause_until(now + length);
+            }
+            Operation::Point { client, server } => {
+                self.log(&format!("c{} is pointed at s{}", client + 1, server + 1));
+                self.clients[*client].point_at(Some(*server), now, &mut self.capture);
+            }
+            Operation::Disconnect { clients, length } => {
+                for client in clients.clone() {
+                    self.log(&format!("c{} is disconnected and paused", client + 1));
+                    self.clients[client].cut();
+                    self.clients[client].pause_until(now + length);
+                }
             }
             Operation::Block { ways, length } => {
                 self.log(&format!("{} directions are blocked", ways.len()));
@@ -369,25 +403,21 @@ impl Runner {
         }
         for client in &mut self.clients {
             client.pause_until(0);
+            client.point_at(None, self.clock.now(), &mut self.capture);
         }
         Ok(())
     }
 
     fn log_client_events(&mut self) {
-        let mut lines = Vec::new();
-        for (index, client) in self.clients.iter_mut().enumerate() {
-            for event in client.events.drain(..) {
-                let name = index + 1;
-                lines.push(match event {
-                    ClientEvent::State(state) => format!("c{name} is {state:?}"),
-                    ClientEvent::Lost { server, why } => {
-                        format!("c{name} lost s{}: {why}", server + 1)
-                    }
-                });
+        for index in 0..self.plan.clients {
+            for event in std::mem::take(&mut self.clients[index].events) {
+                let text = match event {
+                    ClientEvent::Text(text) => text,
+                    ClientEvent::Watch(_) if !self.shows_watch_events => continue,
+                    ClientEvent::Watch(event) => format!("sees {:?} {}", event.kind, event.path),
+                };
+                self.log(&format!("c{} {text}", index + 1));
             }
-        }
-        for line in lines {
-            self.log(&line);
         }
     }
 

@@ -54,6 +54,31 @@ fn a_crash_is_a_kill_and_a_power_loss_is_milder() {
 }
 
 #[test]
+fn a_request_cannot_outrun_a_fault_of_the_same_instant() {
+    let lines = "at 1s: point c1 at s1\nat 1s: c1 sync /\nat 1s: isolate s1 for 2s";
+    assert!(matches!(
+        operations(lines)[..],
+        [
+            Operation::Block { .. },
+            Operation::Point { .. },
+            Operation::Ask { .. }
+        ]
+    ));
+}
+
+#[test]
+fn clients_can_be_pointed_at_a_server_and_disconnected() {
+    let (client, server) = (1, 2);
+    assert_eq!(
+        operations("at 0s: point c2 at s3"),
+        [Operation::Point { client, server }]
+    );
+    let plan = plan("at 1s: disconnect c1 to c2 for 2s", 3).expect("a valid plan");
+    let (clients, length) = (0..=1, 6_000_000);
+    assert_eq!(plan.timed[0].1, Operation::Disconnect { clients, length });
+}
+
+#[test]
 fn a_partition_blocks_only_the_paths_that_cross_it() {
     let (server, client) = (Machine::Server, Machine::Client);
     let isolated = blocked_paths("at 1s: isolate s2 for 2s");
