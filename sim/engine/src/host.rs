@@ -311,6 +311,10 @@ impl Host {
         self.conns.values().any(|open| *open == conn)
     }
 
+    pub(crate) fn has_peer(&self, conn: ConnNumber) -> bool {
+        self.peer_links.get(&conn).is_some()
+    }
+
     /// Whether a process runs and is not paused.
     pub(crate) fn is_active(&self) -> bool {
         self.replica.is_some() && self.paused_at.is_none()

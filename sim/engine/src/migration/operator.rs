@@ -15,7 +15,9 @@ use crate::handle::Handle;
 use crate::host::{Host, context};
 use crate::migration::apache::Apache;
 use ops_core::finish::{Error, Obstacle};
-use sim_core::internal::{Dials, Micros, Node, Resolution, Rng, SocketEvent, Survival};
+use sim_core::internal::{
+    Dials, Micros, Node, Port, Resolution, Rng, SECOND, SocketEvent, Survival,
+};
 use sim_model::collections::SortedMap;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
@@ -280,7 +282,10 @@ impl Operator {
         let names_all = command.names_all_new_servers;
         if command.has_requested_cutover {
             Rule::VotersHaveMet.checked();
-            if self.setup.firewall.is_some() {
+            if self.setup.firewall.is_some() && is_first_check_unanswered(cx) {
+                Rule::VotersHaveMet.excused("because the first attempt has yet to time out");
+                self.open_firewall(cx);
+            } else if self.setup.firewall.is_some() {
                 let seen = "migrate finish requests the cutover, and a firewall keeps s1 from s2";
                 return Err(Rule::VotersHaveMet.violated(seen));
             }
@@ -403,4 +408,15 @@ fn starts(cx: &Handle<'_>) -> u64 {
 
 fn note(text: &str, cx: &mut Handle<'_>) {
     cx.env.note("all", format!("the operator {text}"));
+}
+
+/// Whether `s1` dialled `s2` before that machine was up, and still waits. The manual allows ten
+/// seconds for noticing lost packets.
+fn is_first_check_unanswered(cx: &Handle<'_>) -> bool {
+    let is_unanswered = |conn| {
+        cx.env.net.ends(conn) == Some((0, 1, Port::Election))
+            && !cx.ensemble.hosts[1].has_peer(conn)
+    };
+    cx.env.queue.now() < 10 * SECOND + cx.env.settings.tick
+        && cx.env.net.open().into_iter().any(is_unanswered)
 }
