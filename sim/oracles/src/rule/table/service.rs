@@ -481,7 +481,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "the logs of real servers reach back to the first transaction"
             "`simulate real`";
         ScenarioPlayed X4 Harness "scenario played"
-            "every line of a scenario is played"
+            "every line of a scenario is played, and gets its stated reply"
             "`simulate real`";
     }
 } } }
