@@ -22,6 +22,7 @@ use self::report::{Shown, Timeline};
 use crate::clock::{Micros, SECOND};
 use crate::environment::Environment;
 use crate::fault::{Fault, describe_fault};
+use crate::mutant::RequestedMutant;
 use crate::rng::Rng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -75,6 +76,7 @@ pub struct Cluster<M: StateMachine> {
     removed: BTreeMap<usize, RequestId>,
     timeline: Timeline,
     recovery_max: Micros,
+    _mutant: Option<RequestedMutant>,
 }
 
 /// The outcome of a request to a [`Cluster`] whose replies are `R`.

@@ -19,6 +19,7 @@ mod cluster;
 mod disk;
 mod environment;
 mod fault;
+mod mutant;
 mod network;
 mod noise;
 mod property;
@@ -40,15 +41,13 @@ pub mod internal {
     };
     pub use crate::environment::{Environment, Event, Incoming, SocketId};
     pub use crate::fault::describe_fault;
+    pub use crate::mutant::RequestedMutant;
     pub use crate::network::{
         ConnKey, ConnNumber, Dials, LatencyModel, NetEvent, NetKnobs, Network, Node, Port,
         Resolution, Side, SocketEvent, SocketIo, Target,
     };
     pub use crate::noise::{Domain, Key, Noise, NoiseRules, Rule, Tape};
-    pub use crate::property::{
-        Source, activate_requested_mutant, check, note_random_fault, report, scheduled_faults,
-        set_up,
-    };
+    pub use crate::property::{Source, check, note_random_fault, report, scheduled_faults, set_up};
     pub use crate::queue::{Named, Queue};
     pub use crate::rng::Rng;
     pub use crate::strategy::minimal_lists;

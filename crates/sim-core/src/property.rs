@@ -10,6 +10,7 @@ pub use self::attempt::{note_random_fault, report, scheduled_faults};
 
 use self::inputs::{Inputs, Strategies, Test, Values};
 use self::search::Search;
+use crate::mutant::RequestedMutant;
 use proptest::strategy::{NewTree, Strategy, ValueTree};
 use proptest::test_runner::{
     Config, Reason, TestCaseError, TestCaseResult, TestError, TestRunner, contextualize_config,
@@ -41,17 +42,6 @@ pub fn set_up(config: Config, property: impl FnOnce(Config) -> TestCaseResult) {
     }
 }
 
-/// Switches on, for this thread, the deliberate bug that `cargo xtask test --mutant` names. Returns
-/// whether there is one.
-pub fn activate_requested_mutant() -> bool {
-    #[cfg(mutants)]
-    if let Ok(name) = std::env::var("VIVARIUM_MUTANT") {
-        zk_types::activate_mutant(&name);
-        return true;
-    }
-    false
-}
-
 /// The body of [`proptest!`](crate::proptest!).
 #[track_caller]
 pub fn check<S: Strategies>(
@@ -77,8 +67,12 @@ fn run(config: Config, source: &Source, cases: &Cases<'_>) {
     if config.max_shrink_iters == u32::MAX {
         config.max_shrink_iters = SHRINK_RUNS_DEFAULT;
     }
-    if activate_requested_mutant() {
+    let mutant = RequestedMutant::activate();
+    if let Some(mutant) = &mutant {
         config.failure_persistence = None;
+        if config.fork() {
+            mutant.note_fork();
+        }
     }
     // The same arguments run with fewer and fewer faults, so a cached result would be wrong.
     config.result_cache = noop_result_cache;

@@ -19,6 +19,25 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// and sessions have a timeout of four seconds. A job may return an error during the faults, but
 /// **each must succeed again after them**. So handle the errors that a race may cause, such as
 /// `NodeExists`, within the job.
+///
+/// A multi has an error type of its own, which a job must convert:
+///
+/// ```
+/// use vivarium_client::{MultiError::Whole, MultiOp};
+///
+/// let mut workload = vivarium_sim::Workload::new(0, ());
+/// workload.clients(1, async |client, ()| {
+///     let check = |path: &str| vec![MultiOp::Check { path: path.into(), version: None }];
+///     // If every operation must succeed:
+///     let ops = check("/node");
+///     client.multi(ops).await.map_err(|it| match it { Whole(error) => error, part => panic!("{part}") })?;
+///     // If one may fail, for example because it loses a race:
+///     let ops = check("/absent");
+///     if let Err(Whole(error)) = client.multi(ops).await { return Err(error); }
+///     Ok(())
+/// });
+/// workload.run(&[]);
+/// ```
 #[non_exhaustive]
 pub struct Workload<S> {
     /// For faults and waits of your own.
@@ -41,7 +60,7 @@ struct Progress {
 impl<S: 'static> Workload<S> {
     /// The seed chooses three to five servers.
     pub fn new(seed: u64, seen: S) -> Self {
-        let mut simulation = Simulation::new(seed, [3, 3, 4, 5][(seed % 4) as usize]);
+        let mut simulation = Simulation::for_workload(seed, [3, 3, 4, 5][(seed % 4) as usize]);
         let servers = simulation.connect_string();
         let start = simulation.block_on(async move {
             let (client, start) = (connect(&servers).repeating_reads(), runtime::now());
@@ -82,14 +101,17 @@ impl<S: 'static> Workload<S> {
     }
 
     /// Runs the jobs during the incidents, and until each has succeeded again. Call it once.
-    /// The clients finish their jobs and close their sessions when the simulation next runs, as it
-    /// does in [`Workload::once`].
+    ///
+    /// No new job begins after this has returned. It does not wait for the jobs that are under way:
+    /// they continue when the simulation next runs, as it does in [`Workload::once`]. Then the
+    /// clients close their sessions.
     ///
     /// # Panics
     /// If a job does not succeed within 80 simulated seconds after the incidents. The message
     /// shows its last error.
     pub fn run(&mut self, steps: &[Step]) {
-        self.simulation.run_incidents(steps);
+        self.simulation
+            .run_incidents_as("workload.run".to_owned(), steps);
         for (_, progress) in &self.clients {
             progress.has_succeeded.set(false);
         }
@@ -141,6 +163,10 @@ impl<S: 'static> Workload<S> {
                         client = client.new_session();
                     }
                     next_burst(start).await;
+                    // A write during the test's final read would look like a lost one.
+                    if is_over.get() {
+                        break;
+                    }
                     let error = job(&client, &seen).await.err();
                     progress.has_succeeded.update(|it| it || error.is_none());
                     progress.last_error.replace(error);

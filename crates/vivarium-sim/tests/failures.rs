@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 use std::time::Duration;
 use vivarium_client::{Acl, Client, ConnectSettings, CreateMode, runtime};
-use vivarium_sim::{Fault, Simulation, proptest};
+use vivarium_sim::{Fault, Simulation, Step, Workload, proptest};
 
 fn failure(test: impl FnOnce()) -> Option<String> {
     let panic = catch_unwind(AssertUnwindSafe(test)).err()?;
@@ -114,4 +114,78 @@ fn random_faults_are_shrunk_and_the_report_shows_a_lost_reply() {
     let faults = faults.filter(|it| !it.contains("all faults end"));
     assert!((1..=3).contains(&faults.count()), "{report}");
     assert!(report.contains("that it needs to fail"), "{report}");
+}
+
+/// Wrongly believes that a write cannot fail. The message identifies the run.
+async fn write(client: &Client, (): &()) -> Result<(), vivarium_client::Error> {
+    let start = runtime::now();
+    let result = client.set_data("/node", b"", None).await;
+    assert!(
+        result.is_ok(),
+        "a write failed after {:?}",
+        runtime::now() - start
+    );
+    Ok(())
+}
+
+fn unsaved() -> Config {
+    Config {
+        rng_seed: RngSeed::Fixed(1),
+        failure_persistence: None,
+        ..Config::default()
+    }
+}
+
+#[test]
+fn the_lines_that_keep_a_workloads_case_fail_alike() {
+    let report = failure(|| {
+        proptest!(unsaved(), |(waits in 1..4_usize)| {
+            let mut steps = vec![Step::LoseReply(vivarium_sim::Group::Clients)];
+            steps.extend(vec![Step::Wait(3_000); waits]);
+            let mut workload = Workload::new(1_001, ());
+            workload.clients(2, write);
+            workload.run(&steps);
+        });
+    });
+    let report = report.expect("a reply is lost");
+    let (_, rust) = report.split_once("in a plain test:\n\n").unwrap();
+    assert_eq!(rust.trim().lines().count(), 8, "{report}");
+    let mut source = include_str!("failures.rs").lines();
+    let is_below = |line: &str| source.any(|it| it.trim() == line.trim());
+    assert!(rust.lines().all(is_below), "{report}");
+
+    let pasted = |seen| {
+        // `seen` is what the test passed to Workload::new.
+        let mut workload = Workload::new(1_001, seen);
+        // The test's setup and jobs go here, in the same order.
+        workload.clients(2, async |client: &Client, seen| write(client, seen).await);
+        {
+            use vivarium_sim::{Group::*, Step::*};
+            workload.run(&[LoseReply(Clients), Wait(3000)]);
+        }
+        // The test's final checks go here.
+    };
+    let message = failure(|| pasted(())).expect("the same reply is lost");
+    assert!(message.contains("a write failed after"), "{message}");
+    assert!(report.contains(&message), "{message}\n{report}");
+}
+
+#[test]
+fn the_kept_lines_tell_a_workloads_calls_from_those_of_its_simulation() {
+    let report = failure(|| {
+        proptest!(unsaved(), |(seed: u64)| {
+            let mut workload = Workload::new(seed, ());
+            workload.simulation.run_with_faults(Duration::from_millis(1));
+            workload.simulation.run_incidents(&[Step::Wait(1)]);
+            workload.run(&[]);
+            proptest::prop_assert!(false, "the final check fails");
+        });
+    });
+    let report = report.unwrap();
+    for part in [
+        "::Step::*;\n    workload.simulation.run_incidents(&[Wait(1)]);\n}\nworkload.run(&[]);",
+        "workload.simulation.inflict(fault);",
+    ] {
+        assert!(report.contains(part), "{report}");
+    }
 }

@@ -118,3 +118,23 @@ fn servers_have_documentation_addresses() {
         );
     }
 }
+
+#[test]
+fn after_a_workloads_run_jobs_continue_but_none_begins() {
+    let mut workload = vivarium_sim::Workload::new(0, (Cell::new(0), Cell::new(0)));
+    // When `run` returns, the first client is between two jobs, and the second is within one.
+    for millis in [0, 2_900, 4_000] {
+        workload.clients(1, async move |_, (begun, ended)| {
+            begun.update(|it| it + 1);
+            runtime::sleep(Duration::from_millis(millis)).await;
+            ended.update(|it| it + 1);
+            Ok(())
+        });
+    }
+    workload.run(&[]);
+    let (begun, ended) = &*workload.seen;
+    let jobs = begun.get();
+    assert!(ended.get() < jobs, "no job is under way");
+    workload.simulation.run_for(Duration::from_secs(10));
+    assert_eq!((begun.get(), ended.get()), (jobs, jobs));
+}

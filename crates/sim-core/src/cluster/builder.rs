@@ -7,6 +7,7 @@ use super::pauses::{Call, Pause};
 use super::report::Timeline;
 use super::{Checkable, Cluster, RequestId, settings};
 use crate::environment::Environment;
+use crate::mutant::RequestedMutant;
 use crate::rng::Rng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -115,6 +116,7 @@ impl<M: Checkable> ClusterBuilder<M> {
             self.voters > 0 && nodes <= 256,
             "a cluster has 1 to 256 nodes"
         );
+        let mutant = RequestedMutant::activate();
         let mut rng = Rng::new(seed, 0, 1);
         let host = |node| {
             let mut host = Host::new(node, self.voters, &mut rng);
@@ -146,6 +148,7 @@ impl<M: Checkable> ClusterBuilder<M> {
                 .map(|spare| (spare, RequestId(0)))
                 .collect(),
             timeline: Timeline::new(seed),
+            _mutant: mutant,
         };
         cluster.run_until(cluster.recovery_max, Cluster::is_healthy);
         cluster

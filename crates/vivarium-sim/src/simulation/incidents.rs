@@ -16,7 +16,12 @@ impl Simulation {
     /// Carries out steps, such as those of the strategy [`incidents`](crate::incidents), while the
     /// applications run. When this returns, all faults have ended and every server serves.
     pub fn run_incidents(&mut self, steps: &[Step]) {
-        self.script.incidents.push(steps.to_vec());
+        self.run_incidents_as(format!("{}.run_incidents", self.script.receiver()), steps);
+    }
+
+    /// `call` is how the lines that keep the case pass these steps.
+    pub(crate) fn run_incidents_as(&mut self, call: String, steps: &[Step]) {
+        self.script.incidents.push((call, steps.to_vec()));
         self.watching_threads(|it| {
             let mut roles = OnceCell::new();
             for step in steps.iter().chain(&[Step::Recover]) {

@@ -2,17 +2,19 @@
 
 use crate::Step;
 use sim_core::Fault;
-use sim_core::internal::Micros;
+use sim_core::internal::{Micros, RequestedMutant};
 use std::fmt;
 
 pub(super) struct Script {
     pub(super) seed: u64,
     pub(super) servers: usize,
+    pub(super) mutant: Option<RequestedMutant>,
+    pub(super) is_workload: bool,
     /// The faults that the test has passed to `inflict`. Its own code decides their times.
     pub(super) explicit: Vec<Fault>,
     pub(super) periods: Vec<Period>,
-    /// The steps of each call of `run_incidents`.
-    pub(super) incidents: Vec<Vec<Step>>,
+    /// Each call of `run_incidents` or `Workload::run`, with its steps.
+    pub(super) incidents: Vec<(String, Vec<Step>)>,
 }
 
 /// A call of `run_with_faults`.
@@ -22,41 +24,81 @@ pub(super) struct Period {
     pub(super) faults: Vec<(Micros, Fault)>,
 }
 
+impl Script {
+    /// The expression for the simulation.
+    pub(super) fn receiver(&self) -> &'static str {
+        if self.is_workload {
+            "workload.simulation"
+        } else {
+            "simulation"
+        }
+    }
+}
+
 impl fmt::Display for Script {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (seed, servers) = (literal(self.seed), self.servers);
         // `proptest!` looks for the first four words, and moves all of this to the end of its report.
         writeln!(f, "To keep this case, use these lines in a plain test:\n")?;
-        writeln!(
-            f,
-            "let mut simulation = Simulation::new({seed}, {servers});"
-        )?;
+        if let Some(mutant) = &self.mutant {
+            writeln!(f, "// This run had VIVARIUM_MUTANT={}.", mutant.name)?;
+        }
+        if self.is_workload {
+            writeln!(f, "// `seen` is what the test passed to Workload::new.")?;
+            writeln!(f, "let mut workload = Workload::new({seed}, seen);")?;
+            writeln!(
+                f,
+                "// The test's setup and jobs go here, in the same order."
+            )?;
+        } else {
+            writeln!(
+                f,
+                "let mut simulation = Simulation::new({seed}, {servers});"
+            )?;
+        }
         if !self.explicit.is_empty() {
             let faults: Vec<_> = self.explicit.iter().copied().map(expression).collect();
             writeln!(f, "// What the test passed to inflict:")?;
             writeln!(f, "let faults = [{}];", faults.join(", "))?;
         }
-        if !self.incidents.is_empty() {
-            writeln!(f, "use vivarium_sim::{{Group::*, Step::*}};")?;
-        }
-        for steps in &self.incidents {
-            writeln!(f, "simulation.run_incidents(&{steps:?});")?;
+        for (call, steps) in &self.incidents {
+            write_steps(f, call, steps)?;
         }
         for (call, period) in (1..).zip(&self.periods) {
             match self.periods.len() {
-                1 => write!(f, "// In place of run_with_faults:\n{period}")?,
-                _ => write!(
-                    f,
-                    "// In place of call {call} of run_with_faults:\n{period}"
-                )?,
+                1 => writeln!(f, "// In place of run_with_faults:")?,
+                _ => writeln!(f, "// In place of call {call} of run_with_faults:")?,
             }
+            period.write(f, self.receiver())?;
+        }
+        if self.is_workload {
+            writeln!(f, "// The test's final checks go here.")?;
         }
         Ok(())
     }
 }
 
-impl fmt::Display for Period {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+fn write_steps(f: &mut fmt::Formatter<'_>, call: &str, steps: &[Step]) -> fmt::Result {
+    if steps.is_empty() {
+        return writeln!(f, "{call}(&[]);");
+    }
+    let steps = format!("{steps:?}");
+    // An unused import would cause a warning.
+    let has_group = steps
+        .split('(')
+        .any(|it| it.starts_with(char::is_uppercase));
+    let names = if has_group {
+        "{Group::*, Step::*}"
+    } else {
+        "Step::*"
+    };
+    // Without the block, `Group::Client` would hide the type `Client` in the whole test.
+    writeln!(f, "{{\n    use vivarium_sim::{names};")?;
+    writeln!(f, "    {call}(&{steps});\n}}")
+}
+
+impl Period {
+    fn write(&self, f: &mut fmt::Formatter<'_>, receiver: &str) -> fmt::Result {
         writeln!(f, "for (micros, fault) in [")?;
         let mut previous = self.start;
         for &(at, fault) in self.faults.iter().chain(&[(self.end, Fault::Heal)]) {
@@ -69,8 +111,8 @@ impl fmt::Display for Period {
             previous = at;
         }
         writeln!(f, "] {{")?;
-        writeln!(f, "    simulation.run_for(Duration::from_micros(micros));")?;
-        writeln!(f, "    simulation.inflict(fault);\n}}")
+        writeln!(f, "    {receiver}.run_for(Duration::from_micros(micros));")?;
+        writeln!(f, "    {receiver}.inflict(fault);\n}}")
     }
 }
 

@@ -97,3 +97,25 @@ fn a_failure_is_printed_before_it_is_shrunk() {
         "{printed}"
     );
 }
+
+#[test]
+fn a_cluster_outside_a_property_does_not_ignore_a_requested_mutant() {
+    for (mutant, passes, text) in [
+        ("commit-without-a-quorum", false, "request 0 is applied"),
+        ("misspelt", true, "never reached a mutant named `misspelt`"),
+    ] {
+        let output = std::process::Command::new(std::env::current_exe().unwrap())
+            .arg("an_isolated_leader_reports_unknown_outcomes_and_serves_no_read")
+            .env("VIVARIUM_MUTANT", mutant)
+            .output()
+            .unwrap();
+        let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        let (passes, text) = if cfg!(mutants) {
+            (passes, text)
+        } else {
+            (false, "--cfg mutants")
+        };
+        assert_eq!(output.status.success(), passes, "{printed}");
+        assert!(printed.contains(text), "{printed}");
+    }
+}
