@@ -3,6 +3,7 @@
 
 mod addresses;
 mod boundary;
+mod history;
 mod incidents;
 mod process;
 mod runtime;
@@ -11,6 +12,7 @@ mod simulation;
 mod timeline;
 mod workload;
 
+pub use history::History;
 pub use incidents::{Group, Step, incidents};
 #[doc(hidden)]
 pub use process::current_runtime;

@@ -139,6 +139,10 @@ impl SimRuntime {
         }
     }
 
+    pub(crate) fn elapsed(&self) -> Duration {
+        self.clock.elapsed()
+    }
+
     /// Do not drop a task or a channel while holding the guard: their destructors and wakers need
     /// it.
     pub(crate) fn mailbox(&self) -> MutexGuard<'_, Mailbox> {

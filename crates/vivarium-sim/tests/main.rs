@@ -13,9 +13,13 @@ mod fence;
 #[path = "../examples/game.rs"]
 #[expect(dead_code, reason = "the example's `main` is not needed")]
 mod game;
+mod history;
 mod lost_replies;
 mod machines;
+#[cfg(mutants)]
+mod mutants;
 mod network;
+mod register;
 mod reports;
 mod silent;
 mod single_faults;
