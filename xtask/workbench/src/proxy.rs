@@ -43,6 +43,8 @@ struct State {
     round_trip: Duration,
     /// A byte string to find in upstream traffic, and its replacement of the same length.
     rewrite: Option<(Vec<u8>, Vec<u8>)>,
+    /// How long a target that refuses is dialled again.
+    redial_time: Duration,
     is_closed: bool,
 }
 
@@ -58,6 +60,7 @@ impl Proxy {
                 flow: [Flow::Open; 2],
                 round_trip: Duration::ZERO,
                 rewrite: None,
+                redial_time: Duration::ZERO,
                 is_closed: false,
             }),
             changed: Condvar::new(),
@@ -79,6 +82,11 @@ impl Proxy {
     /// Delays new connections by half of this time in each direction.
     pub(crate) fn set_round_trip(&self, round_trip: Duration) {
         self.change(|state| state.round_trip = round_trip);
+    }
+
+    /// Keeps dialling a target that refuses for this long, before the dialling side is closed.
+    pub(crate) fn redial_for(&self, time: Duration) {
+        self.change(|state| state.redial_time = time);
     }
 
     /// Rewrites `pattern` in upstream traffic, unless it is split across two reads.
@@ -130,7 +138,7 @@ impl Shared {
         let round_trip = self.lock().round_trip;
         // TCP's handshake.
         thread::sleep(round_trip);
-        let Ok(listener) = TcpStream::connect_timeout(&self.to, DIAL_TIMEOUT) else {
+        let Ok(listener) = self.dial() else {
             return;
         };
         for socket in [dialler, &listener] {
@@ -146,6 +154,16 @@ impl Shared {
             scope.spawn(|| self.forward(Direction::Downstream, &listener, dialler, delay));
             self.forward(Direction::Upstream, dialler, &listener, delay);
         });
+    }
+
+    fn dial(&self) -> io::Result<TcpStream> {
+        let deadline = Instant::now() + self.lock().redial_time;
+        loop {
+            match TcpStream::connect_timeout(&self.to, DIAL_TIMEOUT) {
+                Err(_) if Instant::now() < deadline => thread::sleep(POLL_INTERVAL),
+                dialled => return dialled,
+            }
+        }
     }
 
     /// Forwards bytes until EOF. On an error, closes both sockets.

@@ -257,6 +257,7 @@ impl Controller {
         let network = Network::start_proxies(&ensemble, clients, lines)?;
         if self.is_apache {
             network.rewrite_election_addresses(&ensemble);
+            network.redial_quorum_ports();
         }
         let (ensemble, network) = self.servers.insert((ensemble, network));
         start(ensemble, self.is_apache)?;

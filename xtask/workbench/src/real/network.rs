@@ -98,6 +98,17 @@ impl Network {
         }
     }
 
+    /// An Apache leader opens its quorum port only after the election, and a follower that is
+    /// refused tries again. A proxy cannot refuse, so it must do that. Otherwise the follower gives
+    /// up, and a bare quorum has no leader until `initLimit` has passed.
+    pub(crate) fn redial_quorum_ports(&self) {
+        for (link, proxy) in &self.proxies {
+            if link.port == Port::Quorum {
+                proxy.redial_for(Duration::from_secs(2));
+            }
+        }
+    }
+
     /// Gives every new connection this round-trip time.
     pub(crate) fn set_round_trip(&self, round_trip: Duration) {
         for proxy in self.proxies.values() {
