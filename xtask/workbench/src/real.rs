@@ -256,8 +256,7 @@ impl Controller {
         let ensemble = Ensemble::prepare_with(command, &parent, "real", servers, lines)?;
         let network = Network::start_proxies(&ensemble, clients, lines)?;
         if self.is_apache {
-            network.rewrite_election_addresses(&ensemble);
-            network.redial_quorum_ports();
+            network.adapt_to_apache(&ensemble);
         }
         let (ensemble, network) = self.servers.insert((ensemble, network));
         start(ensemble, self.is_apache)?;

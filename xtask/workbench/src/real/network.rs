@@ -84,9 +84,14 @@ impl Network {
             .collect()
     }
 
+    pub(crate) fn adapt_to_apache(&self, ensemble: &Ensemble) {
+        self.rewrite_election_addresses(ensemble);
+        self.redial_quorum_ports();
+    }
+
     /// Apache servers advertise their election address, and peers dial it. The proxies rewrite it
     /// so that they are not bypassed.
-    pub(crate) fn rewrite_election_addresses(&self, ensemble: &Ensemble) {
+    fn rewrite_election_addresses(&self, ensemble: &Ensemble) {
         for (link, proxy) in &self.proxies {
             let (Machine::Server(from), Port::Election) = (link.dialler, link.port) else {
                 continue;
@@ -101,7 +106,7 @@ impl Network {
     /// An Apache leader opens its quorum port only after the election, and a follower that is
     /// refused tries again. A proxy cannot refuse, so it must do that. Otherwise the follower gives
     /// up, and a bare quorum has no leader until `initLimit` has passed.
-    pub(crate) fn redial_quorum_ports(&self) {
+    fn redial_quorum_ports(&self) {
         for (link, proxy) in &self.proxies {
             if link.port == Port::Quorum {
                 proxy.redial_for(Duration::from_secs(2));

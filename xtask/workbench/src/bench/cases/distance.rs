@@ -52,7 +52,7 @@ fn with_distant_servers<'b>(
     let network = Network::start_proxies(cluster.ensemble()?, 0, LINES)?;
     network.set_round_trip(ROUND_TRIP);
     if product == Product::Apache {
-        network.rewrite_election_addresses(cluster.ensemble()?);
+        network.adapt_to_apache(cluster.ensemble()?);
     }
     cluster.run()?;
     fill(&mut connect_to_follower(cluster.ensemble()?)?, value)?;

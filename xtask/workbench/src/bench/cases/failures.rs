@@ -79,7 +79,7 @@ pub(in crate::bench) fn inject(
     let network = (fault == Fault::Isolated).then(|| Network::start_proxies(ensemble, 0, LINES));
     let network = network.transpose()?;
     if let (Some(network), Product::Apache) = (&network, product) {
-        network.rewrite_election_addresses(ensemble);
+        network.adapt_to_apache(ensemble);
     }
     cluster.run()?;
     Ok(Box::new(move || {

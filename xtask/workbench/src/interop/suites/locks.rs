@@ -153,7 +153,7 @@ impl Testbed {
         let mut ensemble = Ensemble::prepare(&format!("locks-{number}"), VOTERS + 1, SETTINGS)?;
         let network = Network::start_proxies(&ensemble, 0, SETTINGS)?;
         if against == Against::Apache {
-            network.rewrite_election_addresses(&ensemble);
+            network.adapt_to_apache(&ensemble);
         }
         ensemble.make_observer(OBSERVER)?;
         for index in 0..ensemble.size() {
