@@ -33,9 +33,9 @@ pub use node::{
     Activity, Change, Context, Input, Node, Notice, Output, RequestError, RequestId, Settings,
     Snapshot, StartError, StateDigest, StateMachine, UnknownCommand,
 };
-#[doc(hidden)]
-pub use shell_mistakes::OwedInput;
 pub use shell_mistakes::ShellMistake;
+#[doc(hidden)]
+pub use shell_mistakes::{OwedInput, TimeoutCheck};
 pub use wal::{
     Directory, Disk, DiskOp, DiskTask, File, FreeSpace, Lane, MemoryDisk, RecoveryError,
     RefoundError, TaskId, Wal, check_disk,

@@ -25,6 +25,7 @@ mod routes;
 mod saved_routes;
 mod voter_checks;
 mod waiting;
+mod wording;
 
 pub use authentication::PeerKerberosToken;
 pub use effect::{Effect, PeerPort, Rejection, accepted_link};
@@ -51,6 +52,7 @@ use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
 use voter_checks::VoterCheck;
 use waiting::Wait;
+use wording::Wording;
 use zab_core::io::{Input as ZabInput, Message};
 use zab_core::{DiskMark, LinkId, Outline, Settings};
 use zk_types::{Bytes, Instant, Membership, PeerRole, Record, ServerId, VectoredBytes};
@@ -114,6 +116,7 @@ pub struct Links {
     unadmitted: BTreeSet<(Instant, LinkId)>,
     auth: Authentication,
     wait: Wait,
+    wording: Wording,
     data_sizes: DataSizes,
     address_checks: AddressChecks,
     voter_checks: BTreeMap<ServerId, VoterCheck>,
@@ -161,6 +164,7 @@ impl Links {
             unadmitted: BTreeSet::new(),
             auth: Authentication::new(auth, nonces),
             wait: Wait::new(settings, now),
+            wording: Wording::Server,
             data_sizes: DataSizes::new(settings),
             address_checks: AddressChecks::default(),
             voter_checks: BTreeMap::new(),
@@ -484,6 +488,11 @@ impl Links {
         self.effects
             .extend(links.map(|link| Effect::Close { link }));
         self.dialled_count
+    }
+
+    /// Makes rejections name the settings of a [`crate::Node`], instead of the server's.
+    pub(crate) fn use_node_wording(&mut self) {
+        self.wording = Wording::Node;
     }
 
     /// Avoids the numbers of a predecessor's links, whose events may still be on their way.

@@ -30,7 +30,7 @@ pub use pauses::Activity;
 pub use settings::{Settings, StartError};
 
 use crate::links::{self, Links, Need, Routes, Waiting};
-use crate::shell_mistakes::{OwedInput, ShellMistake};
+use crate::shell_mistakes::{OwedInput, ShellMistake, TimeoutCheck};
 use crate::store::{self, Store};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -82,6 +82,7 @@ pub struct Node<M: StateMachine> {
     /// When the shell counts as having ignored an [`Output::Restart`].
     restart_by: Option<Instant>,
     batch_end: OwedInput,
+    timeout_check: TimeoutCheck,
     /// Whether [`ShellMistake::DiskFullAsDone`] has been reported.
     has_reported_disk_done: bool,
     work: VecDeque<Work>,
@@ -155,6 +156,7 @@ impl<M: StateMachine> Node<M> {
                 if self.batch_end.on_missing(now) {
                     self.notify(Notice::ShellMistake(ShellMistake::NoBatchEnd));
                 }
+                self.timeout_check.on_timeout();
                 self.last_batch = None;
                 self.links.on_timeout(now);
                 self.store.on_timeout(now);
@@ -165,6 +167,11 @@ impl<M: StateMachine> Node<M> {
             }
             Input::BatchEnd => {
                 self.batch_end.on_received();
+                if self.timeout_check.is_due(now)
+                    && let Some(mistake) = self.timeout_check.run(now, self.next_deadline())
+                {
+                    self.notify(Notice::ShellMistake(mistake));
+                }
                 self.end_batch();
                 self.run_until_idle();
                 self.announce_snapshot_step();

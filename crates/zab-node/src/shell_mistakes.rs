@@ -17,6 +17,9 @@ pub enum ShellMistake {
     /// A `DiskDone` had the id [`wal::FreeSpace::TASK`]. Only a node reports this; a replica treats
     /// it as `DiskFull`.
     DiskFullAsDone,
+    /// A deadline has been overdue for at least two seconds, over several batches, and no `Timeout`
+    /// has ever come.
+    NoTimeout,
 }
 
 impl fmt::Display for ShellMistake {
@@ -34,6 +37,11 @@ impl fmt::Display for ShellMistake {
                 "the disk is full, but the shell passed that as `DiskDone`, so this node will not \
                  stop for the others to take over; if the id is `FreeSpace::TASK`, decode the \
                  bytes with `FreeSpace::read`, pass `Input::DiskFull`, and stop on `OutOfSpace`"
+            }
+            ShellMistake::NoTimeout => {
+                "the shell has never passed `Timeout`, so no timer runs and a silent leader is \
+                 never replaced; wake up at `next_deadline`, and pass `Input::Timeout` before \
+                 `BatchEnd` whenever that time has come"
             }
         })
     }
@@ -76,6 +84,62 @@ impl OwedInput {
         self.waiting_since = None;
         if self.waits < WAITS_MAX {
             self.waits = 0;
+        }
+    }
+}
+
+/// Notices a shell that never passes `Timeout`. Shared with `replica`; not a stable API.
+///
+/// Like [`OwedInput`], it counts separate waits. One `Timeout` ends the check, because from then on
+/// a late one may only mean a busy shell.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct TimeoutCheck {
+    checked_at: Option<Instant>,
+    overdue_waits: u8,
+    has_ended: bool,
+}
+
+impl TimeoutCheck {
+    /// A `Timeout` has come.
+    #[inline]
+    pub fn on_timeout(&mut self) {
+        self.has_ended = true;
+    }
+
+    /// Whether to call [`TimeoutCheck::run`] at this `BatchEnd`. The other batches need not compute
+    /// a deadline.
+    #[inline]
+    pub fn is_due(&self, now: Instant) -> bool {
+        !self.has_ended && self.checked_at.is_none_or(|at| now.since(at) >= WAIT)
+    }
+
+    /// Ends one wait and begins the next. Returns the mistake at most once.
+    pub fn run(&mut self, now: Instant, deadline: Option<Instant>) -> Option<ShellMistake> {
+        // The deadline must have passed before this wait began. A later one may have passed after
+        // a correct shell looked at it, during a pause or a long batch.
+        let began = self.checked_at.replace(now);
+        if deadline.zip(began).is_some_and(|(due, began)| due <= began) {
+            self.overdue_waits += 1;
+        } else {
+            self.overdue_waits = 0;
+        }
+        self.has_ended = self.overdue_waits == WAITS_MAX;
+        self.has_ended.then_some(ShellMistake::NoTimeout)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn deadlines_that_pass_during_each_batch_are_no_mistake() {
+        let mut check = TimeoutCheck::default();
+        for began in (0..100_000).step_by(5_000) {
+            let [deadline, now] = [began + 1, began + 5_000].map(Instant::from_millis);
+            assert!(check.is_due(now));
+            assert_eq!(check.run(now, Some(deadline)), None);
         }
     }
 }

@@ -32,6 +32,11 @@ impl Replica {
         if let Some(mistake) = self.shell.on_batch_end(self.now) {
             self.notify(Notice::ShellMistake(mistake));
         }
+        if self.shell.timeout.is_due(self.now)
+            && let Some(mistake) = self.shell.timeout.run(self.now, self.next_deadline())
+        {
+            self.notify(Notice::ShellMistake(mistake));
+        }
         self.resume_waiting_input();
         self.state.remove_closed_watches();
         self.report_memory();

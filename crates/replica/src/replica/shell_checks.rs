@@ -1,11 +1,12 @@
 //! Notices a shell that omits an input which the server depends on.
 
 use crate::api::ConnId;
-use zab_node::{OwedInput, ShellMistake};
+use zab_node::{OwedInput, ShellMistake, TimeoutCheck};
 use zk_types::Instant;
 
 #[derive(Clone, Default)]
 pub(super) struct ShellChecks {
+    pub(super) timeout: TimeoutCheck,
     batch_end: OwedInput,
     client_sent: OwedInput,
     replies: Replies,
@@ -26,6 +27,7 @@ enum Replies {
 
 impl ShellChecks {
     pub(super) fn on_timeout(&mut self, now: Instant) -> Option<ShellMistake> {
+        self.timeout.on_timeout();
         let is_overdue = self.batch_end.on_missing(now);
         is_overdue.then_some(ShellMistake::NoBatchEnd)
     }

@@ -39,8 +39,8 @@ fn a_link_number_of_the_shells_own_is_named() {
     ensemble.input(0, peer_accepted(LinkId(2), PeerPort::Election));
 }
 
-#[test]
-fn a_missing_batch_end_is_named_once() {
+/// Checks a standalone server and a member, whose shell passes one input at each deadline.
+fn assert_named(input: fn() -> Input<'static>, expected: &[ShellMistake]) {
     for members in [Default::default(), membership(&[1, 2, 3], &[])] {
         let mut settings = Settings::new(ServerId(1));
         settings.members = members;
@@ -54,11 +54,34 @@ fn a_missing_batch_end_is_named_once() {
                 }
             }
             let deadline = server.next_deadline().expect("a timer runs");
-            now = deadline.max(now + Duration::from_millis(1));
-            server.step(now, wall(now), Input::Timeout);
+            now = deadline.max(now + Duration::from_millis(100));
+            server.step(now, wall(now), input());
         }
-        assert_eq!(mistakes(&notices), [ShellMistake::NoBatchEnd]);
+        assert_eq!(mistakes(&notices), expected);
     }
+}
+
+#[test]
+fn a_missing_batch_end_is_named_once() {
+    assert_named(|| Input::Timeout, &[ShellMistake::NoBatchEnd]);
+}
+
+#[test]
+fn a_missing_timeout_is_named_once() {
+    assert_named(|| Input::BatchEnd, &[ShellMistake::NoTimeout]);
+}
+
+#[test]
+fn a_late_first_timeout_is_no_mistake_and_ends_the_check() {
+    let mut server = start();
+    for pause in 0..20 {
+        server.now += SECOND * 3_600;
+        (0..100).for_each(|_| server.input(Input::BatchEnd));
+        if pause == 2 {
+            server.input(Input::Timeout);
+        }
+    }
+    assert_eq!(mistakes(&server.notices), []);
 }
 
 #[test]

@@ -9,6 +9,7 @@ mod tests;
 
 use super::Rejection;
 use super::processes::{Claim, Contest};
+use super::wording::Wording;
 use alloc::format;
 use quorum_proto::{Handshake, PortKind};
 use zk_types::{ServerId, mutant};
@@ -32,6 +33,7 @@ pub(super) struct View<'a> {
     pub(super) claim: Claim,
     /// Whether the sender has connected to the quorum port again since this link.
     pub(super) is_abandoned: bool,
+    pub(super) wording: Wording,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -60,7 +62,9 @@ pub(super) fn decide(handshake: &Handshake, view: &View<'_>) -> Admission {
     // A held link has passed the checks below once, and would only be held again.
     match (view.claim, view.moved_from) {
         (Claim::Replaced, _) => return Admission::DropReplaced,
-        (Claim::Lost, Some(left)) => return Admission::Refuse(has_moved(server, left)),
+        (Claim::Lost, Some(left)) => {
+            return Admission::Refuse(view.wording.has_moved(server, left));
+        }
         (Claim::Lost, None) => return Admission::Refuse(runs_twice(server)),
         (Claim::Unstated | Claim::Admitted | Claim::New(_), _) => {}
     }
@@ -69,15 +73,11 @@ pub(super) fn decide(handshake: &Handshake, view: &View<'_>) -> Admission {
         return Admission::Refuse(conflict.clone());
     }
     if recipient != view.me {
-        return Admission::Refuse(Rejection::Other(format!(
-            "server {server} expects server {recipient} at this address, and this is server {}; check this server's id \
-             (`myid`) first, and then that server's addresses",
-            view.me
-        )));
+        return Admission::Refuse(view.wording.wrong_recipient(server, recipient, view.me));
     }
     // Release 0.1.2 cannot be called back, so nothing could tell its move from a copy.
     if let (Claim::Unstated, Some(left)) = (view.claim, view.moved_from) {
-        return Admission::Refuse(has_moved(server, left));
+        return Admission::Refuse(view.wording.has_moved(server, left));
     }
     let Some(admission) = by_membership(handshake, view) else {
         return Admission::Refuse(why_unknown(server, view));
@@ -147,13 +147,5 @@ fn runs_twice(server: ServerId) -> Rejection {
     Rejection::Other(format!(
         "two processes run as server {server}, and the other one has answered; stop one of them, or give it \
          an id and an empty data directory of its own"
-    ))
-}
-
-fn has_moved(server: ServerId, known: &str) -> Rejection {
-    Rejection::Other(format!(
-        "server {server} has moved from {known}, and this server still has that address for it; if you moved it, \
-         correct server.{server} in this server's config file and restart; if it is a copy, stop it or correct all \
-         of its server.N lines"
     ))
 }

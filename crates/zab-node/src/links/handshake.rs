@@ -179,6 +179,7 @@ impl Links {
             is_former_peer: self.is_former_peer(handshake),
             claim,
             is_abandoned: self.is_abandoned(id, sender),
+            wording: self.wording,
         }
     }
 

@@ -3,7 +3,6 @@
 use super::authentication::Received;
 use super::waiting::Heard;
 use super::{Effect, HANDSHAKE_BYTES_MAX, Link, Links, PeerKerberosToken, Purpose, Rejection};
-use alloc::string::ToString;
 use auth::PeerKerberosAnswer;
 use quorum_proto::PeerFrame;
 use zab_core::LinkId;
@@ -96,7 +95,7 @@ impl Links {
                     }
                     return;
                 }
-                Err(error) => return self.reject(id, Rejection::Other(error.to_string())),
+                Err(error) => return self.reject(id, self.wording.undecodable(error)),
             }
         }
     }

@@ -304,7 +304,8 @@ fn advice(need: &Need) -> &'static str {
             "another node answers at a member's address; check the ids first, and then the addresses"
         }
         Need::Handshake { .. } => {
-            "other nodes end this one's connections before the handshake; check that all agree on TLS"
+            "other nodes end this one's connections before the handshake; check that no quorum port and election \
+             port are swapped, and that either all nodes encrypt their connections or none does"
         }
         Need::History { .. } => {
             "other nodes have another history; check the addresses and directories"

@@ -9,7 +9,7 @@ use super::snapshots::Steps;
 use super::state::StateLoader;
 use super::{Input, Node, Notice, Output, Settings, StartError, StateMachine};
 use crate::links::{Links, Routes};
-use crate::shell_mistakes::OwedInput;
+use crate::shell_mistakes::{OwedInput, TimeoutCheck};
 use crate::store::{SnapshotPolicy, Store};
 use alloc::collections::VecDeque;
 use auth::PeerAuthRules;
@@ -60,6 +60,7 @@ impl<M: StateMachine> Node<M> {
         self.outputs.append(&mut next.outputs);
         next.outputs = core::mem::take(&mut self.outputs);
         next.wall_clock = self.wall_clock;
+        next.timeout_check = self.timeout_check;
         *self = next;
         Ok(())
     }
@@ -91,6 +92,7 @@ impl<M: StateMachine> Node<M> {
         let auth = (PeerAuthRules::default(), ChaCha8Rng::from_rng(&mut rng));
         let mut links = Links::new(&protocol, recovered.identity.storage_id, members, auth, now);
         links.number_after(dialled_count);
+        links.use_node_wording();
         protocol.history = Some(store.recovered_history());
         protocol.snapshot_members.clone_from(&state.members);
         let logs_commands =
@@ -138,6 +140,7 @@ impl<M: StateMachine> Node<M> {
             shutdown: None,
             restart_by: None,
             batch_end: OwedInput::default(),
+            timeout_check: TimeoutCheck::default(),
             has_reported_disk_done: false,
             work: VecDeque::new(),
             outputs: findings.map(Output::Notice).collect(),

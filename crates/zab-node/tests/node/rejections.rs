@@ -55,7 +55,7 @@ fn a_node_says_why_it_rejects_a_peer() {
     let why = rejection(network);
     let text = "server 1 expects server 3 at this address, and this is server 2";
     assert!(
-        matches!(&why, Rejection::Other(it) if it.starts_with(text)),
+        matches!(&why, Rejection::Other(it) if it.starts_with(text) && !it.contains("myid")),
         "{why}"
     );
 }
@@ -77,6 +77,26 @@ fn handshake() -> Vec<u8> {
         }
     }
     sent
+}
+
+#[test]
+fn swapped_ports_are_explained_without_the_servers_config_file() {
+    let (disk, now) = (&mut zab_node::MemoryDisk::default(), Instant::ZERO);
+    let mut node = Node::<Numbers>::start(settings(3), disk, now).unwrap();
+    let (link, port, bytes) = (accepted_link(1), PeerPort::Quorum, &handshake());
+    node.step(now, Input::Accepted { link, port });
+    node.step(now, Input::Bytes { link, bytes });
+    let why = std::iter::from_fn(|| node.poll()).find_map(|output| {
+        let Output::Notice(Notice::PeerRejected(why)) = output else {
+            return None;
+        };
+        Some(why.to_string())
+    });
+    let why = why.expect("the link is rejected");
+    assert!(
+        why.contains("swapped") && !why.contains("server.N"),
+        "{why}"
+    );
 }
 
 /// The first reason for which ZooKeeper server 2, with these other lines, rejects [`handshake`].

@@ -47,6 +47,35 @@ fn a_missing_batch_end_is_named_once_after_two_seconds() {
 }
 
 #[test]
+fn a_missing_timeout_is_named_once_two_seconds_after_the_deadline() {
+    let mut node = start();
+    let deadline = node.next_deadline().unwrap();
+    let mut named = Vec::new();
+    for now in (0..20_000).step_by(100).map(Instant::from_millis) {
+        node.step(now, Input::BatchEnd);
+        named.extend(mistakes(&mut node).into_iter().map(|it| (now, it)));
+    }
+    let [(at, mistake @ ShellMistake::NoTimeout)] = named[..] else {
+        panic!("{named:?}");
+    };
+    assert_eq!(at.since(deadline).as_secs(), 2);
+    assert!(mistake.to_string().contains("pass `Input::Timeout`"));
+}
+
+#[test]
+fn a_late_first_timeout_is_no_mistake_and_ends_the_check() {
+    let (mut node, mut now) = (start(), Instant::ZERO);
+    for pause in 0..20 {
+        now += Duration::from_secs(3_600);
+        (0..100).for_each(|_| node.step(now, Input::BatchEnd));
+        if pause == 2 {
+            node.step(now, Input::Timeout);
+        }
+    }
+    assert_eq!(mistakes(&mut node), []);
+}
+
+#[test]
 fn pauses_and_spurious_timeouts_are_no_mistake() {
     let (mut node, mut now) = (start(), Instant::ZERO);
     for _ in 0..10 {

@@ -48,6 +48,7 @@ fn for_every_input(check: impl Fn(&Handshake, &View<'_>, &Admission) -> bool) {
                 is_former_peer: bit(12),
                 claim,
                 is_abandoned: bit(13),
+                wording: Wording::Server,
             };
             let admission = decide(&handshake, &view);
             assert!(
