@@ -108,9 +108,12 @@ impl fmt::Display for Notice {
                     _ => write!(f, " (and {omitted} more since the last such message)"),
                 }
             }
-            Notice::Audit(_) | Notice::AuditLost { .. } => {
-                f.write_str("produced an audit log entry")
-            }
+            Notice::Audit(_) => f.write_str("produced an audit log entry"),
+            Notice::AuditLost { entries } => write!(
+                f,
+                "lost {entries} of its audit log entries, because the shell did not take them in \
+                 time; take all notices after each batch"
+            ),
             Notice::Migration(event) => event.describe(f),
             Notice::AddressesEdited { servers: edited } => write!(
                 f,

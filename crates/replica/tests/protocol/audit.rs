@@ -239,3 +239,9 @@ fn an_acl_of_any_scheme_shows_names_and_no_password() {
         }
     }
 }
+
+#[test]
+fn a_loss_of_entries_is_reported_with_their_number() {
+    let line = Notice::AuditLost { entries: 12 }.to_string();
+    assert!(line.starts_with("lost 12 "), "{line}");
+}
