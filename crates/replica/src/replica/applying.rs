@@ -13,6 +13,10 @@ use zab_core::{Role, SyncTag};
 use zk_types::{Bytes, ErrorCode, Record, RecordBody, Txn, TxnHeader, mutant};
 use znode_tree::{Applied, Progress};
 
+/// An estimate of the memory that a queued record takes beside its payload, so that many tiny
+/// records also fill the backlog.
+const RECORD_OVERHEAD_BYTES: usize = 64;
+
 /// The records that are committed, and not yet applied completely.
 #[derive(Clone)]
 pub(super) struct Commits {
@@ -53,7 +57,7 @@ impl Commits {
 
 pub(super) fn size_of_record(record: &Record) -> usize {
     match &record.body {
-        RecordBody::Txn(payload) => payload.len() + 64,
+        RecordBody::Txn(payload) => payload.len() + RECORD_OVERHEAD_BYTES,
         RecordBody::Config(_) | RecordBody::Marker => 0,
     }
 }
@@ -215,11 +219,13 @@ impl Replica {
         self.order.close_overrun();
     }
 
-    /// Sends a transaction's watch events, and then replies to its client.
+    /// Tells each part of the server that a transaction is applied, and replies to its client.
     #[inline]
     fn on_applied(&mut self, origin: Origin, header: &TxnHeader, txn: &Txn, applied: &Applied<'_>) {
         self.commits.meter.charge(self.state.take_work());
+        // First, or a client could see the new data before the watch event that announces it.
         self.send_events_before_reply();
+        // The metrics, the sessions, the leader and the audit log each update only their own state.
         self.report.pipeline.on_applied(self.wall, header, txn);
         self.clients.on_applied(header, txn);
         self.leader.on_applied(header, txn);
@@ -227,17 +233,20 @@ impl Replica {
         self.audit
             .on_applied(is_own.then_some(origin.tag), header, txn);
         if is_own {
+            // An operator's request has no client connection, so it is answered here.
             self.finish_restore(origin.tag, Ok(header.zxid));
             if let Txn::CloseSession { .. } = txn {
                 self.finish_eviction(origin.tag, Ok(()));
             }
         }
         let (order, mut view) = self.order();
+        // Outcomes that waited for this zxid, and then the transaction's own reply.
         order.deliver_deferred(&mut view);
         if is_own {
             order.on_applied(origin.tag, txn, applied, &mut view);
         }
         self.send_events();
+        // Connections close last, so that a `closeSession` still gets its reply.
         self.order.close_overrun();
         if let Txn::CloseSession { .. } = txn
             && let Some(conn) = self.clients.of_session(header.session)

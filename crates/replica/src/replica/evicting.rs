@@ -13,12 +13,17 @@ use zab_core::Role;
 use zk_proto::OpCode;
 use zk_types::{Identity, SessionId};
 
+/// The version with which a `delete` is unconditional.
+const ANY_VERSION: i32 = -1;
+
 impl Replica {
     pub(super) fn on_evict(&mut self, session: SessionId, user: &str, ip: Option<IpAddr>) {
+        // The leader expects the bytes that a client would have sent. No client sent this request,
+        // so the body of a `delete` is written here: the path, and then the version.
         let mut body = Vec::new();
         let mut writer = jute::Writer::new(&mut body);
         writer.ustring(Some(&format!("{SESSIONS_PATH}{session}")));
-        writer.int(-1); // Any version.
+        writer.int(ANY_VERSION);
         let identity = Identity {
             scheme: "super".into(),
             id: user.into(),

@@ -1,4 +1,6 @@
 //! Read-only views of a server, for metrics and for the simulator's invariant checks (*oracles*).
+//!
+//! The views for oracles are public because the simulator is another crate.
 
 use super::Replica;
 use crate::api::ConnId;
@@ -15,7 +17,7 @@ use zk_proto::FourLetterWord;
 use zk_types::Zxid;
 use znode_tree::Tree;
 
-/// A server's state at one moment, for oracles. A shell must not act on it.
+/// A server's state at one moment, for the simulator's checks. A shell must not act on it.
 #[derive(Debug)]
 pub struct Observation<'r> {
     /// The ZAB state.
@@ -28,7 +30,8 @@ pub struct Observation<'r> {
     pub tree: &'r Tree,
     /// The open sessions.
     pub sessions: &'r Sessions,
-    /// The number of watches, and of connections that have any; see [`watch::WatchTable::watches`].
+    /// `(watches, connections)`: the number of watches, as [`watch::WatchTable::watches`] counts
+    /// them, and the number of connections that have at least one.
     pub watches: (usize, usize),
 }
 
@@ -48,7 +51,7 @@ impl Replica {
         Report::durations(&self.show(FourLetterWord::Mntr))
     }
 
-    /// The ZAB state, for oracles and diagrams.
+    /// The ZAB state: this server's role, standing and positions in the log.
     pub fn summary(&self) -> Summary {
         self.zab.summary()
     }
@@ -63,7 +66,7 @@ impl Replica {
         self.state.applied()
     }
 
-    /// The number of local sessions; for oracles.
+    /// For the simulator's checks: the number of local sessions.
     pub fn local_sessions_open(&self) -> usize {
         self.clients.local_sessions_open()
     }
@@ -73,12 +76,12 @@ impl Replica {
         self.state.is_loading()
     }
 
-    /// The tree; for oracles.
+    /// The tree. Do not show it to users while [`Replica::is_applying`] is true.
     pub fn tree(&self) -> &Tree {
         self.state.tree()
     }
 
-    /// The replicated session table; for oracles.
+    /// For the simulator's checks: the replicated session table.
     pub fn sessions(&self) -> &Sessions {
         self.state.sessions()
     }
@@ -88,7 +91,7 @@ impl Replica {
         &self.findings
     }
 
-    /// A view of this server now.
+    /// For the simulator's checks: this server's current state.
     pub fn observe(&self) -> Observation<'_> {
         let watches = self.state.watches();
         Observation {
@@ -101,7 +104,7 @@ impl Replica {
         }
     }
 
-    /// Leak check for oracles: names the state that an idle server should not have.
+    /// For the simulator's leak check: names the state that an idle server should not have.
     pub fn left_over(&self) -> Vec<&'static str> {
         let syncs = self.zab.summary().syncs > 0;
         let syncs = syncs.then_some("syncs of clients");
