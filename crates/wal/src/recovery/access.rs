@@ -1,6 +1,14 @@
 //! Recovery's wrapper around the disk. It caches the file list, adds context to errors, and
 //! collects *findings*: problems and repairs to report to the operator. An unreadable block reads
 //! as zeros, so that the checksums reject it like any other corruption.
+//!
+//! Each way to read builds on the one before:
+//!
+//! - `read_or_fail` is one disk read, for callers that must not mistake a bad block for zeros.
+//! - `read_or_zeros` puts zeros in place of unreadable blocks.
+//! - `read_piece` also limits the size, for callers that stream a long range.
+//! - `read_prefix` joins the pieces from the start of a file.
+//! - `read_slots` and `peek` decode a metadata file. Only the former has it rewritten later.
 
 use super::{Finding, RecoveryError};
 use crate::format::as_u64;
@@ -103,6 +111,7 @@ impl<'a, D: Disk> Access<'a, D> {
         let file = file.cloned();
         let answer = self.disk.run(op);
         let answer = answer.map_err(|error| RecoveryError::Disk { doing, file, error })?;
+        // No operation asks for the free space: a disk may return it as a directory sync's bytes.
         if let DiskOp::SyncDirectory { .. } = op
             && let Some(free) = FreeSpace::read(&answer)
         {
@@ -144,11 +153,11 @@ impl<'a, D: Disk> Access<'a, D> {
         range: Range<u64>,
     ) -> Result<Vec<u8>, RecoveryError<D::Error>> {
         let end = range.start.saturating_add(self.read_bytes.into());
-        self.read_whole(file, range.start..end.min(range.end))
+        self.read_or_zeros(file, range.start..end.min(range.end))
     }
 
-    /// Reads a short range of a file at once.
-    pub(super) fn read_whole(
+    /// Reads a short range of a file at once, with zeros in place of unreadable blocks.
+    pub(super) fn read_or_zeros(
         &mut self,
         file: &File,
         range: Range<u64>,
@@ -183,7 +192,7 @@ impl<'a, D: Disk> Access<'a, D> {
         if self.has_unreadable(file, range.clone()) {
             return Ok(None);
         }
-        match self.read_exactly(file, range) {
+        match self.read_or_fail(file, range) {
             Err(RecoveryError::Disk { error, .. }) if D::is_unreadable(&error) => Ok(None),
             read => read.map(Some),
         }
@@ -223,8 +232,8 @@ impl<'a, D: Disk> Access<'a, D> {
         Ok(())
     }
 
-    /// As [`Access::read_whole`], but an unreadable block is an error.
-    pub(super) fn read_exactly(
+    /// As [`Access::read_or_zeros`], but an unreadable block is an error.
+    pub(super) fn read_or_fail(
         &mut self,
         file: &File,
         range: Range<u64>,
@@ -237,7 +246,7 @@ impl<'a, D: Disk> Access<'a, D> {
     }
 
     /// Reads the first `end` bytes, or the whole file if it is shorter.
-    pub(super) fn read(
+    pub(super) fn read_prefix(
         &mut self,
         file: &File,
         end: u64,
@@ -267,7 +276,7 @@ impl<'a, D: Disk> Access<'a, D> {
         if self.length(file).is_none() {
             return Ok(None);
         }
-        match kind.read(&self.read(file, slots::FILE_BYTES)?) {
+        match kind.read(&self.read_prefix(file, slots::FILE_BYTES)?) {
             Slots::Value {
                 sequence,
                 payload,
@@ -321,10 +330,12 @@ pub(super) fn peek<D: Disk>(
     if access.length(file).is_none() {
         return Ok(None);
     }
-    Ok(match kind.read(&access.read(file, slots::FILE_BYTES)?) {
-        Slots::Value {
-            sequence, payload, ..
-        } => Some((sequence, payload)),
-        Slots::UnknownVersion(_) | Slots::Lost => None,
-    })
+    Ok(
+        match kind.read(&access.read_prefix(file, slots::FILE_BYTES)?) {
+            Slots::Value {
+                sequence, payload, ..
+            } => Some((sequence, payload)),
+            Slots::UnknownVersion(_) | Slots::Lost => None,
+        },
+    )
 }

@@ -25,7 +25,7 @@ pub(super) fn expected_end<D: Disk>(
     let Some(newest) = loaded.manifest.snapshots.last() else {
         return Ok(Some(RecordId::ZERO));
     };
-    let head = access.read(&names::snapshot(*newest), as_u64(HEADER_BYTES_MAX))?;
+    let head = access.read_prefix(&names::snapshot(*newest), as_u64(HEADER_BYTES_MAX))?;
     Ok(read_header(&head).map(|meta| RecordId::new(meta.zxid, meta.chain)))
 }
 
@@ -118,7 +118,7 @@ pub(super) fn read<D: Disk>(
     let mut offset = 0;
     while offset < length {
         let wanted = as_u64(reader.wanted_bytes());
-        let piece = access.read_whole(&file, offset..length.min(offset + wanted))?;
+        let piece = access.read_or_zeros(&file, offset..length.min(offset + wanted))?;
         if piece.is_empty() {
             break;
         }

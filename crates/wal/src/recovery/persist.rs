@@ -87,7 +87,7 @@ fn rewrite_unsynced<D: Disk>(
             0
         };
         // These records were readable a moment ago. Zeros must not take their place.
-        let bytes = access.read_exactly(&file, start..segment.offset(segment_end))?;
+        let bytes = access.read_or_fail(&file, start..segment.offset(segment_end))?;
         access.run(&DiskOp::Write {
             file,
             offset: start,

@@ -65,7 +65,7 @@ pub(super) fn list<D: Disk>(
     let mut files = Vec::with_capacity(found.len());
     for id in found {
         let file = names::segment(id.generation);
-        let bytes = access.read(&file, as_u64(HEADER_BYTES))?;
+        let bytes = access.read_prefix(&file, as_u64(HEADER_BYTES))?;
         let header = match SegmentHeader::read(&bytes, id.generation, storage_id) {
             HeaderRead::Good(header) => Some(header),
             HeaderRead::None => None,

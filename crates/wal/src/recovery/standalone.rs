@@ -13,8 +13,11 @@ use zk_types::{ServerId, Standing, Zxid, mutant};
 /// # Server only: standalone data (offline)
 impl Wal {
     /// Gives the directories to server `me` if no other server relies on them, whichever id they
-    /// were created with. Leaves all other directories to [`Wal::recover`], unchanged. Returns
-    /// whether the last promise was written after [`Wal::run_standalone`].
+    /// were created with. Leaves all other directories to [`Wal::recover`], unchanged.
+    ///
+    /// Returns whether the data is a standalone server's, that is, whether the last promise was
+    /// written after [`Wal::run_standalone`]. [`Wal::discard_log`] requires that. The result does
+    /// not say whether the owner has changed.
     ///
     /// # Errors
     /// When the disk fails, or the two directories do not belong together.
@@ -81,8 +84,8 @@ fn is_unused<D: Disk>(
     };
     // Every start raises the incarnation before the server can promise anything.
     let never_started = manifest.incarnation == Manifest::first().incarnation;
-    Ok(promise == promise::FIRST && manifest.cut.zxid == Zxid::ZERO
-        || promise.standing == Standing::Fresh && never_started)
+    let is_empty = promise == promise::FIRST && manifest.cut.zxid == Zxid::ZERO;
+    Ok(is_empty || (promise.standing == Standing::Fresh && never_started))
 }
 
 /// Changes the server id. `log-identity` is removed first, so that the two identity files never

@@ -123,6 +123,8 @@ impl Wal {
         if self.is_writing_install() || self.old_files.is_some() {
             return;
         }
+        // `names::parse` treats files that were set aside as foreign. Their names are a prefix that
+        // ends in a dot, and then the original name, so the snapshots of a copy still sort by zxid.
         let is_snapshot = |file: &File| file.name.contains(".snapshot.");
         for id in self.copies.with_cause(Cause::Replaced) {
             let files = self.copies.files.entry(id).or_default();
