@@ -18,6 +18,39 @@ use zk_types::{ErrorCode, Instant, SessionId, mutant};
 /// A session expires after its timeout, counted from the last touch, and at most one tick later.
 ///
 /// Source: `client-protocol.md` §2.4; `zab/leases.md` §15; Apache `ExpiryQueue.java`.
+///
+/// # States
+///
+/// [`Expiry::liveness`] returns a session's state:
+///
+/// ```text
+/// Unknown --track--> Live --expire, mark_closing--> Closing --forget--> Unknown
+/// ```
+///
+/// Under one leader, a closing session cannot be revived, expire again or write. A new leader calls
+/// [`Expiry::restart_all`], which gives every open session its full timeout.
+///
+/// # Example
+///
+/// A new session gets an id and a timeout, and expires without a touch:
+///
+/// ```
+/// use core::time::Duration;
+/// use session::{Expiry, IdGenerator, Instant, ServerId, Sessions, WallTime, negotiate};
+///
+/// let mut sessions = Sessions::new();
+/// let id = IdGenerator::new(ServerId(1), WallTime(1_700_000_000_000), 42).next(&sessions);
+/// let timeout_ms = negotiate(1, Duration::from_secs(4), Duration::from_secs(40));
+/// sessions.open(id, timeout_ms);
+///
+/// // The 4 s timeout ends at the following 2 s tick.
+/// let mut expiry = Expiry::new(Duration::from_secs(2), Instant::ZERO);
+/// expiry.track(id, timeout_ms, Instant::ZERO);
+/// assert_eq!(expiry.next_deadline(), Some(Instant::from_millis(6_000)));
+/// assert!(expiry.expire(Instant::from_millis(4_000)).is_empty());
+/// assert_eq!(expiry.expire(Instant::from_millis(6_000)), [id]);
+/// assert!(!expiry.touch(id, Instant::from_millis(6_001)));
+/// ```
 #[derive(Clone, Debug)]
 pub struct Expiry {
     tick_micros: u64,

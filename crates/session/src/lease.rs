@@ -1,8 +1,47 @@
 //! The session lease: a client loses its connection, or reaches its read timeout, before its
-//! session can expire. The crate's README has the argument.
+//! session can expire.
+//!
+//! A lock holder trusts its lock while it is connected. With [`Expiry`](crate::Expiry) alone, a
+//! server that is cut off can go on answering it while a leader expires the session. The lease
+//! prevents that, for clients that give up after receiving nothing for two thirds of their timeout
+//! T.
+//!
+//! Use [`Member`], which runs the lease for a fixed set of voters, and leaves you the consensus
+//! protocol and the transport. The crate's `examples/locks/service.rs` builds a lock service on it
+//! in about 100 lines, which a test runs under pauses and partitions.
+//!
+//! # How it works
 //!
 //! Every server keeps a [`Lease`], the leader also a [`Lessor`], and every other voter a copy of
-//! the lessor's [`ActivityTable`]. [`Member`] combines the three, for a service with fixed voters.
+//! the lessor's [`ActivityTable`]. `Member` combines the three.
+//!
+//! 1. Twice per tick, each server reports its active sessions ([`Lease::report`]). The leader
+//!    renews them ([`Lessor::renew`]), and queues the report ([`Lessor::on_report`]).
+//! 2. The leader sends the changes to the voters ([`Lessor::begin_round`]). Once a quorum has them
+//!    in memory, it confirms the reports that arrived before the round began
+//!    ([`Lessor::end_round`]), and states its [`Terms`]: a *grace* G that it adds to every timeout.
+//! 3. A server sends a session nothing after [`Lease::send_until`], which is T/3 + ¾G after it sent
+//!    the last confirmed report that named it.
+//! 4. Each server gives a new leader its copy of the [`ActivityTable`] ([`Lessor::on_table`]). The
+//!    leader calls [`Lessor::expire`] only once it has heard from a quorum.
+//!
+//! # Why it is safe
+//!
+//! Suppose that a server sends to a connected client, on the strength of a report from time R.
+//!
+//! - The client gives up by R + T/3 + ¾G + 2T/3, even if the server is then paused and closes
+//!   nothing.
+//! - The report found the session live, by this same argument for the previous frame. So its leader
+//!   keeps the session until R + T + G.
+//! - So does every successor. A quorum answered the leader after R, so the successor's term begins
+//!   after R. It gives every session a full timeout from then, or continues the newest table of a
+//!   quorum, which has the report. If its own grace is shorter than G, it adds the difference, and
+//!   passes G on in its own table until G has elapsed.
+//!
+//! The remaining ¼G must cover clock drift and the delay to the client. After the tick was
+//! shortened, one server of the successor's quorum must remember G, so restart servers one at a
+//! time. `tests/lease.rs` and `tests/member_faults.rs` check the argument with unequal ticks,
+//! drift, pauses, restarts and deposed leaders.
 
 mod activity;
 #[doc(hidden)]

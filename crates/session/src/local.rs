@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 use zk_types::{Instant, SessionId};
 
-/// The local sessions of this server, with their deadlines.
+/// Server only: the local sessions of this server, with their deadlines.
 ///
 /// Local sessions are in no snapshot and no log, and end with the process. A session leaves the
 /// table when it closes, expires, or becomes global.

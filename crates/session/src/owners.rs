@@ -10,6 +10,9 @@ use zk_types::{ErrorCode, ServerId, SessionId, mutant};
 /// A server becomes the owner when it creates or reopens the session. After a change of leader, the
 /// first request decides.
 ///
+/// A session has at most one owner, and [`Owners::check`] rejects requests through any other
+/// server. `znode-tree` keeps no sessions, and takes that result as `Requester::session_check`.
+///
 /// Source: `client-protocol.md` §2.6.
 #[derive(Clone, Debug, Default)]
 pub struct Owners {

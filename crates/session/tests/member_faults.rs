@@ -101,7 +101,7 @@ impl Run {
             }
             Event::Join => voters.join(host),
             Event::Restart | Event::Reboot => {
-                // With unequal ticks, the README demands that the others remember the grace.
+                // With unequal ticks, the lease demands that the others remember the grace.
                 if !self.has_equal_ticks {
                     self.reunite();
                 }

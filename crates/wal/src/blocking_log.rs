@@ -39,6 +39,29 @@ const CONTRACT: &str = "the log keeps the contract of Wal";
 ///
 /// After a disk error, every call fails until the log is opened again. Entries that were not
 /// synced may then be present or not, but never with a gap.
+///
+/// # Taking a snapshot
+///
+/// A snapshot of your state replaces the entries that it covers.
+///
+/// ```
+/// use wal::{BlockingLog, MemoryDisk};
+///
+/// let (mut log, _) = BlockingLog::open(MemoryDisk::default(), 42)?;
+/// log.append(b"covered")?;
+/// let position = log.position();
+/// log.append(b"synced")?;
+/// log.snapshot_through(position, b"state")?; // Keeps and syncs the entries after the position.
+/// log.append(b"not synced")?;
+///
+/// let mut disk = log.into_disk();
+/// disk.cut_power();
+/// let (_, replay) = BlockingLog::open(disk, 42)?;
+/// assert_eq!(replay.snapshot.unwrap(), b"state");
+/// assert_eq!(replay.entries, [b"synced".as_slice().into()]);
+/// assert!(replay.positions[0] > position);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct BlockingLog<D> {

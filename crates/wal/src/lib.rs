@@ -1,13 +1,6 @@
 #![no_std]
 #![forbid(unsafe_code)]
-// Rustdoc cannot follow the README's links to files, so these definitions override them.
-//! [wal-fs]: #in-the-repository
-//!
 #![doc = include_str!("../README.md")]
-//!
-//! ## In the repository
-//!
-//! - `crates/wal-fs/README.md` (`wal_fs::Log`)
 
 extern crate alloc;
 #[cfg(test)]

@@ -14,6 +14,31 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 /// independent copy.
 ///
 /// Segments are preallocated, so set a small [`crate::WalConfig::segment_bytes`] to save memory.
+///
+/// # A property test
+///
+/// The disk fails an operation and tears unsynced writes, both from a seed. The log must keep every
+/// synced entry and invent none:
+///
+/// ```
+/// use proptest::{collection::vec, prelude::*};
+/// use wal::{BlockingLog, MemoryDisk};
+///
+/// let entries = vec(vec(any::<u8>(), 0..2_000), 20);
+/// proptest!(|(entries in entries, operations in 35..90u64, seed: u64)| {
+///     let mut disk = MemoryDisk::default();
+///     disk.fail_after(operations, seed); // `open` takes 35.
+///     let (mut log, _) = BlockingLog::open(disk, seed)?;
+///     let write = |entry: &&Vec<u8>| log.append(entry).and_then(|()| log.sync()).is_ok();
+///     let synced = entries.iter().take_while(write).count();
+///
+///     let mut disk = log.into_disk();
+///     disk.cut_power_and_tear(seed);
+///     let (_, replay) = BlockingLog::open(disk, seed)?;
+///     let found: Vec<_> = replay.entries.iter().map(|entry| entry.to_vec()).collect();
+///     prop_assert!(found.len() >= synced && entries.starts_with(&found));
+/// });
+/// ```
 #[derive(Clone, Default)]
 #[non_exhaustive]
 pub struct MemoryDisk {

@@ -4,8 +4,8 @@ use crate::format::frame::{Frame, Seed};
 use crate::format::segment::{self, HEADER_BYTES, HeaderRead};
 use zk_types::Record;
 
-/// Iterates over a segment's records up to the first invalid frame. The last ones may have been
-/// truncated, which only the manifest records.
+/// Server only: iterates over a segment's records up to the first invalid frame. The last ones may
+/// have been truncated, which only the manifest records.
 #[derive(Clone, Debug)]
 pub struct SegmentReader<'a> {
     bytes: &'a [u8],
@@ -14,7 +14,7 @@ pub struct SegmentReader<'a> {
     generation: u64,
 }
 
-/// Why a file is not a readable segment.
+/// Server only: why a file is not a readable segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum NoSegment {

@@ -18,7 +18,7 @@ use zk_types::{
     ZnodePath, Zxid,
 };
 
-/// A tree that is being imported from Apache's files.
+/// Server only: a tree that is being imported from Apache's files.
 #[derive(Clone, Debug)]
 pub struct Adoption {
     tree: Tree,
@@ -28,7 +28,7 @@ pub struct Adoption {
     is_log_only: bool,
 }
 
-/// Why an imported node or transaction is inconsistent with the tree.
+/// Server only: why an imported node or transaction is inconsistent with the tree.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Misfit {

@@ -28,7 +28,8 @@ impl Tree {
     /// Turns a request into the transaction `zxid`, checked against this tree and what is pending.
     ///
     /// The tree is not modified; the changes are added to `pending`. A rejected request adds none,
-    /// and leaves its zxid unused. `time` must be the time in the transaction's header.
+    /// and leaves its zxid unused. `time` is the leader's wall-clock time, and must also be the
+    /// time in the transaction's header.
     ///
     /// The caller checks the session, and passes the result in [`Requester::session_check`].
     /// `CreateSession`, `CloseSession` and `DeleteContainer` ignore it, and need no permission.
@@ -44,6 +45,35 @@ impl Tree {
     ///
     /// # Panics
     /// When `zxid` is not above everything applied and pending.
+    ///
+    /// # Example
+    ///
+    /// A request with every field given, as it comes from a client:
+    ///
+    /// ```
+    /// use znode_tree::{Acl, CreateCall, CreateOp, Op, Perms, RawAcl, SessionId};
+    /// use znode_tree::{Pending, Requester, Tree, TreeConfig, TxnHeader, WallTime, Zxid};
+    ///
+    /// let mut tree = Tree::new(TreeConfig::new([1, 2]));
+    /// let mut pending = Pending::new();
+    /// let (scheme, id) = (Some("world".into()), Some("anyone".into()));
+    /// let open = RawAcl { perms: Perms::ALL, scheme, id };
+    /// let op = Op::Create(CreateOp {
+    ///     call: CreateCall::Create,
+    ///     path: Some("/a".into()),
+    ///     data: Some(b"v1".as_slice().into()),
+    ///     acl: Some(vec![open]),
+    ///     flags: 0,
+    ///     ttl_ms: -1,
+    /// });
+    /// let requester = Requester::new(SessionId(7), &[]);
+    /// let (zxid, time) = (Zxid(1), WallTime(1_000));
+    /// let header = TxnHeader { session: SessionId(7), cxid: 1, zxid, time };
+    /// let txn = tree.prepare(&mut pending, &requester, zxid, time, &op).unwrap();
+    /// tree.apply(&header, &txn, &mut |change| assert!(change.path == "/a" || change.path == "/"));
+    /// assert_eq!(tree.get_data("/a", &[]).unwrap().0.unwrap().as_ref(), b"v1");
+    /// assert_eq!(tree.acl_of("/a").unwrap()[..], [Acl::world(Perms::ALL)]);
+    /// ```
     pub fn prepare(
         &self,
         pending: &mut Pending,
@@ -57,7 +87,7 @@ impl Tree {
     }
 
     /// Applies the next committed transaction. Calls `changed` for each change that may trigger
-    /// watches, in notification order.
+    /// watches, in notification order. The result holds the data for the reply.
     ///
     /// # Panics
     /// When the zxid is not above [`Tree::last_zxid`], or the transaction does not fit the tree:

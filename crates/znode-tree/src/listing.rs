@@ -56,7 +56,7 @@ impl Reader<'_> {
     }
 }
 
-/// One page of a node's children.
+/// Server only: one page of a node's children.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Page<'t> {
     /// Their names, newest first.
@@ -69,7 +69,7 @@ pub struct Page<'t> {
     pub looked_at: usize,
 }
 
-/// The cursor for the next page: the last child of the previous one.
+/// Server only: the cursor for the next page: the last child of the previous one.
 #[derive(Clone, Copy, Debug)]
 pub struct Before<'a> {
     /// The child's czxid.
@@ -78,7 +78,7 @@ pub struct Before<'a> {
     pub name: &'a str,
 }
 
-/// The cursor of a recursive listing.
+/// Server only: the cursor of a recursive listing.
 #[derive(Clone, Debug)]
 pub struct Walk {
     /// Nodes whose children are still to be listed.

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use core::slice;
 use zk_types::{KeeperTxn, Txn, TxnHeader, mutant};
 
-/// How far [`Tree::apply_step`] has got in a transaction. The default is its start.
+/// Server only: how far [`Tree::apply_step`] has got in a transaction. The default is its start.
 #[derive(Clone, Debug, Default)]
 pub struct Progress {
     /// The results of the finished parts, without their paths.

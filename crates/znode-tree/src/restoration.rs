@@ -26,7 +26,7 @@ use path_stack::PathStack;
 use step::Blob;
 use zk_types::{ErrorCode, Identity, NodeKind, ZnodePath, Zxid};
 
-/// How many nodes a restore creates, changes and deletes.
+/// Server only: how many nodes a restore creates, changes and deletes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RestoreCounts {
@@ -38,7 +38,7 @@ pub struct RestoreCounts {
     pub deleted: usize,
 }
 
-/// Compares a running tree with a backup, at and below one path.
+/// Server only: compares a running tree with a backup, at and below one path.
 ///
 /// Ephemeral nodes of the backup are left out, because their sessions have ended. Ephemeral nodes
 /// of living sessions stay, with their ancestors.

@@ -4,7 +4,7 @@ use crate::node::{NO_NODE, ROOT};
 use crate::{AccessList, Tree};
 use zk_types::{NodeKind, StoredStat};
 
-/// A node with its persistent fields.
+/// Server only: a node with its persistent fields.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct StoredNode<'t> {

@@ -1,7 +1,40 @@
 //! [proptest] strategies for requests on a few paths, so that they often conflict. They need the
-//! feature `proptest`, and therefore std. The crate's README has an example.
+//! feature `proptest`, and therefore std.
 //!
 //! The distribution of the values may change in any release.
+//!
+//! # Example
+//!
+//! A request must have the same outcome whether the earlier ones are applied or still pending:
+//!
+//! ```
+//! use proptest::{collection::vec, prelude::*};
+//! use znode_tree::{Op, Pending, Requester, Tree, TreeConfig, strategies};
+//! use znode_tree::{SessionId, TxnHeader, WallTime, Zxid};
+//!
+//! proptest!(|(ops in vec(strategies::op(), 0..100), lag in 1..10usize)| {
+//!     let (mut leader, mut pending) = (Tree::new(TreeConfig::new([1, 2])), Pending::new());
+//!     let (mut serial, mut session, mut in_flight) = (leader.clone(), SessionId(1), Vec::new());
+//!     for (zxid, op) in (1..).zip(&ops) {
+//!         let header = TxnHeader::new(session, Zxid(zxid), WallTime(0));
+//!         let from = Requester::new(session, &[]);
+//!         let expected = serial.prepare(&mut Pending::new(), &from, header.zxid, header.time, op);
+//!         let pipelined = leader.prepare(&mut pending, &from, header.zxid, header.time, op);
+//!         prop_assert_eq!(&pipelined, &expected);
+//!         if let Ok(txn) = expected {
+//!             serial.apply(&header, &txn, &mut |_| {});
+//!             in_flight.push((header, txn));
+//!         }
+//!         if in_flight.len() > lag {
+//!             let (header, txn) = in_flight.remove(0);
+//!             leader.apply(&header, &txn, &mut |_| {});
+//!         }
+//!         if *op == Op::CloseSession {
+//!             session.0 += 1;
+//!         }
+//!     }
+//! });
+//! ```
 
 // A choice shrinks towards its first alternative, so each list begins with the plainest.
 

@@ -22,7 +22,7 @@ const PATH_BYTES_MAX: usize = 256;
 /// What a sample costs, in visits of nodes.
 const SAMPLE_COST: usize = 32;
 
-/// A survey in progress or finished; see [`Tree::begin_survey`].
+/// Server only: a survey in progress or finished; see [`Tree::begin_survey`].
 #[derive(Clone, Debug)]
 pub struct Survey {
     next: NodeIndex,

@@ -11,7 +11,7 @@ use zk_types::{Instant, SessionId, mutant};
 /// near the leader has failed, and a distant one takes its place in the quorum.
 const CONFIRMATIONS_PER_TIMEOUT: u32 = 7;
 
-/// One server's reports to its leader, and what their confirmations allow.
+/// Server only: one server's reports to its leader, and what their confirmations allow.
 #[derive(Clone, Debug)]
 pub struct Lease {
     tick: Duration,

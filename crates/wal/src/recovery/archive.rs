@@ -11,7 +11,8 @@ use crate::{Disk, SnapshotSink, Wal, WalConfig};
 use alloc::vec::Vec;
 use zk_types::{Record, SnapshotId, Zxid};
 
-/// The snapshots and the log of a stopped server. Damage may split them into several [`Span`]s.
+/// Server only: the snapshots and the log of a stopped server. Damage may split them into several
+/// [`Span`]s.
 pub struct Archive<'d, D: Disk> {
     access: Access<'d, D>,
     storage_id: u64,
@@ -24,7 +25,7 @@ pub struct Archive<'d, D: Disk> {
     start: RecordId,
 }
 
-/// A state, and the records that follow it without a gap.
+/// Server only: a state, and the records that follow it without a gap.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Span {

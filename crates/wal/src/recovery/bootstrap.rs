@@ -10,7 +10,7 @@ use crate::{DataIdentity, Directory, Disk, DiskOp, File, Wal, WalConfig};
 use alloc::vec::Vec;
 use zk_types::{Epoch, Promise, SnapshotMeta, Standing};
 
-/// Why a data directory cannot be bootstrapped from a snapshot.
+/// Server only: why a data directory cannot be bootstrapped from a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum FoundError<E> {

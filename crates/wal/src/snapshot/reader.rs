@@ -14,6 +14,8 @@ use zk_types::{Chain, EpochSegments, Record, SnapshotId, SnapshotMeta, Zxid, mut
 
 /// Receives a snapshot's contents in order. Each chunk has passed its checksum, but the file as a
 /// whole is verified only when [`SnapshotSink::end`] is called.
+///
+/// [Installing a leader's snapshot](crate::Wal#installing-a-leaders-snapshot) has an example.
 pub trait SnapshotSink {
     /// Starts a snapshot. Discard any earlier state.
     fn begin(&mut self, meta: &SnapshotMeta);

@@ -96,7 +96,8 @@ impl Wal {
     /// A replicated log needs a promise for each epoch, queued before its first record or snapshot.
     /// With [`crate::Repair::Peers`], the stored epoch is never below that of the last record: the
     /// log raises it where necessary. With [`crate::Repair::Nobody`], recovery does, and reports
-    /// [`crate::Finding::PromiseLost`] if an earlier promise was written.
+    /// [`crate::Finding::PromiseLost`] if an earlier promise was written. The log cannot know what
+    /// else you have promised, so answer a leader only once this has settled.
     pub fn write_promise(&mut self, ticket: Ticket, promise: Promise) {
         self.queue.push_back(Work::Promise { ticket, promise });
     }

@@ -21,12 +21,13 @@ mod old_files;
 mod retention;
 mod scrub;
 
+mod room;
+
 mod copies;
 mod dating;
 pub(crate) mod history;
 mod invariants;
 mod log_lane;
-mod room;
 pub(crate) mod segments;
 pub(crate) mod set_aside;
 mod work;
@@ -49,20 +50,23 @@ use snapshots::Snapshots;
 use work::{AfterManifest, Background, Batch, InFlight, Work};
 use zk_types::{Chain, Promise, Record, SnapshotId, SnapshotMeta, Zxid, mutant};
 
-/// The log, the promise and the snapshots of one server.
+/// The log, the promise and the snapshots of one server, as a state machine.
 ///
-/// After every call, drain [`Wal::poll_task`] and [`Wal::poll_settled`]. Appends, truncations,
-/// promises, histories and installs are *queued*: they wait for [`Wal::flush`], and become durable
-/// in the order of their calls. Each call is checked against the log as it will be after them, so
-/// it need not wait for an earlier one to settle, unless its documentation says so.
+/// Every disk operation is an output, and every completion is an input. The *promise* is the
+/// server's durable election state: the highest epoch that it has accepted, and whether it may
+/// vote. The front page lists [what you must do](crate#what-you-must-do). The methods come in three
+/// kinds:
 ///
 /// - **Required:** [`recover`](Self::recover), [`try_append`](Self::try_append),
 ///   [`flush`](Self::flush), [`poll_task`](Self::poll_task), [`try_on_done`](Self::try_on_done),
 ///   [`poll_settled`](Self::poll_settled).
-/// - **Optional:** [replication](#optional-replication), [snapshots](#optional-snapshots), [repair
-///   by peers](#optional-repair-by-peers), [retention](#optional-retention) and
-///   [scrubbing](#optional-scrubbing).
+/// - **Optional:** [replication](#optional-replication), [snapshots](#optional-snapshots), [sending
+///   and receiving them](#optional-sending-and-receiving-snapshots), [repair by
+///   peers](#optional-repair-by-peers), [retention](#optional-retention),
+///   [scrubbing](#optional-scrubbing) and [freeing disk space](#optional-freeing-disk-space).
 /// - **Server only:** the last groups, which Vivarium's server, its commands and `zab-node` use.
+///
+#[doc = include_str!("guide.md")]
 #[derive(Clone, Debug)]
 pub struct Wal {
     config: WalConfig,

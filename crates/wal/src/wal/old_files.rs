@@ -161,13 +161,20 @@ impl OldFiles {
 
 /// # Optional: repair by peers
 ///
-/// With [`crate::Repair::Peers`], you must check [`Wal::poll_replacement`].
+/// With [`crate::Repair::Peers`], recovery returns an empty log with a [`Wal::defect`] if data is
+/// missing or corrupt. The first write to that log renames the old files aside, so write only for a
+/// leader.
+///
+/// A missing disk may just be mounted late. The log therefore reads the old files again before its
+/// first write, and at each [`Wal::repeat_verdict`]. You must check [`Wal::poll_replacement`]: if
+/// the files have changed, it reports [`Replacement::Outdated`], and the log never writes. Drop it,
+/// and recover again.
 impl Wal {
     /// Why recovery has left the files alone and returned an empty log, as long as they are
     /// unchanged. See [`crate::Repair::Peers`].
     ///
-    /// The first [`Wal::flush`] of a queued request, or [`Wal::stage`], begins to replace them. A
-    /// snapshot does not, and settles only after that.
+    /// The first [`Wal::flush`] of a queued request, or [`Wal::stage_into`], begins to replace
+    /// them. A snapshot does not, and settles only after that.
     pub fn defect(&self) -> Option<&Defect> {
         let old = self.old_files.as_ref()?;
         (old.stage != Stage::Renaming).then_some(&old.defect)

@@ -50,6 +50,15 @@ impl Wal {
         }
     }
 
+    /// Makes the next [`Wal::install`] rename the old files to `replaced-*` instead of removing
+    /// them. Let that install settle before the next one.
+    ///
+    /// The oldest such copy and the two newest are kept. Those of [`Wal::set_aside`] are counted
+    /// separately.
+    pub fn keep_replaced_files(&mut self) {
+        self.copies.is_requested = true;
+    }
+
     /// Removes all but the newest `snapshots_kept` snapshots, the log before the oldest remaining
     /// one, and the spares. The newest snapshot always stays. Undo reaches no further back then.
     ///

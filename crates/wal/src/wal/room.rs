@@ -139,7 +139,7 @@ impl Budget {
     }
 }
 
-/// # Server only: full disks
+/// # Optional: freeing disk space
 impl Wal {
     /// Frees disk space if it is short. Returns whether the caller should take a snapshot now, so
     /// that part of the log can be removed. `applied` is the last applied record, and `state_bytes`
@@ -177,6 +177,16 @@ impl Wal {
             && self.segments.can_purge(applied)
     }
 
+    /// Reports the free space after a task failed for lack of it, so that the log can remove files
+    /// it no longer needs.
+    pub fn on_free_space(&mut self, free: FreeSpace) {
+        self.measure(&free.to_bytes());
+        self.issue_next();
+    }
+}
+
+/// # Server only: full disks
+impl Wal {
     fn remove_useless_spares(&mut self, budget: Option<Budget>) {
         if self.segments.spares.is_empty() {
             return;
@@ -306,13 +316,6 @@ impl Wal {
     pub fn free_bytes(&self) -> Option<u64> {
         let measured = [self.room.log, self.room.data].into_iter().flatten();
         measured.map(|volume| volume.bytes).min()
-    }
-
-    /// Reports the free space after a task failed for lack of it, so that the log can remove files
-    /// it no longer needs.
-    pub fn on_free_space(&mut self, free: FreeSpace) {
-        self.measure(&free.to_bytes());
-        self.issue_next();
     }
 
     /// Makes new segments leave room for a snapshot of this size.

@@ -61,13 +61,6 @@ impl Wal {
         Issued::Yes
     }
 
-    /// Makes the next [`Wal::install`] set the old files aside, as [`Wal::set_aside`] does, instead
-    /// of removing them. These copies are counted separately. Let that install settle before the
-    /// next one.
-    pub fn keep_replaced_files(&mut self) {
-        self.copies.is_requested = true;
-    }
-
     /// The prefix of the files that the install which has just settled set aside, if it did.
     pub fn take_replaced_prefix(&mut self) -> Option<String> {
         self.copies.replaced_prefix.take()

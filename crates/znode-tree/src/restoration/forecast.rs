@@ -8,7 +8,7 @@ use crate::node::Node;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 
-/// Why a restore would stop halfway.
+/// Server only: why a restore would stop halfway.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Obstacle {

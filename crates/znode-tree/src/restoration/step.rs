@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use zk_types::{Acl, Bytes, NodeKind, Zxid};
 
-/// One operation of a restore.
+/// Server only: one operation of a restore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum RestoreStep {
@@ -18,7 +18,7 @@ pub enum RestoreStep {
     ContinueAfter(Zxid),
 }
 
-/// A node of a backup.
+/// Server only: a node of a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestoredNode {
     pub(crate) path: Box<str>,

@@ -48,6 +48,34 @@ pub(crate) struct SessionEphemerals {
 ///   [quotas](#optional-quotas), [container and TTL nodes](#optional-container-and-ttl-nodes), and
 ///   [counters](#optional-counters-the-digest-and-the-last-zxid).
 /// - **Server only:** the last groups, which Vivarium's server and its commands use.
+///
+/// The front page lists [what you must do](crate#what-you-must-do).
+///
+/// # The two phases of a write
+///
+/// All servers must reach the same tree, and the leader must check each write while earlier ones
+/// are still being replicated. A write therefore has two phases. The leader *prepares* a request
+/// (`Op`): it runs every check, and produces a transaction (`Txn`) with a fixed outcome, such as
+/// the sequential name or the new version. Every server then *applies* the committed transaction.
+///
+/// ```text
+/// Op --prepare--> pending --commit, apply--> applied --next prepare--> removed from Pending
+///        |           |
+///        |           +--leader steps down--> Pending is dropped; the next leader
+///        v                                   commits or discards the Txn
+///     Refusal --earlier proposals commit, leader is confirmed--> sent
+/// ```
+///
+/// `Tree` holds the applied state, like Apache's `DataTree`. `Pending` holds the leader's prepared
+/// changes, like `outstandingChanges`.
+///
+/// # Guarantees
+///
+/// - Reads see only applied transactions. `prepare` also sees pending ones, with one exception:
+///   creating, changing or deleting a quota takes effect only once it is applied.
+/// - A rejected request, including a failed multi, leaves no pending change and uses no zxid.
+/// - Servers that apply the same transactions have the same nodes and the same `Tree::digest`.
+/// - A snapshot is the exact state at one zxid, even while writes continue.
 #[derive(Clone, Debug)]
 pub struct Tree {
     pub(crate) config: TreeConfig,

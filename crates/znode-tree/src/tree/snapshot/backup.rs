@@ -14,7 +14,8 @@ use zk_types::Bytes;
 /// A shorter value takes no more memory than its place in the spool would.
 pub(crate) const SPOOLED_BYTES_MIN: usize = 32;
 
-/// Storage for the bytes from [`crate::Loader::take_spooled`], such as a temporary file.
+/// Server only: storage for the bytes from [`crate::Loader::take_spooled`], such as a temporary
+/// file.
 pub trait Spool: Debug + Send + Sync + RefUnwindSafe {
     /// Fills `value` from this offset.
     ///
@@ -40,7 +41,7 @@ pub(crate) struct Spooled {
     pub(crate) hash: (u64, u64),
 }
 
-/// The znodes of a backup, for a [`crate::Restoration`].
+/// Server only: the znodes of a backup, for a [`crate::Restoration`].
 #[derive(Clone, Debug)]
 pub struct Backup {
     /// A node with a spooled value has no data here.

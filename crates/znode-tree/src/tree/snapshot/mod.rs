@@ -58,6 +58,9 @@ pub(crate) struct Snapshot {
 }
 
 /// # Optional: snapshots
+///
+/// Call [`Tree::begin_snapshot`], and then [`Tree::snapshot_chunk`] until it returns `None`. A
+/// [`Loader`] reads the tree back, and reports no watch events.
 impl Tree {
     /// Begins a snapshot of the current state. This copies no nodes, and writes may continue.
     ///
