@@ -9,6 +9,7 @@ mod lessee;
 mod lessor;
 mod member;
 mod member_faults;
+mod member_load;
 #[path = "support/model.rs"]
 mod model;
 mod stalls;

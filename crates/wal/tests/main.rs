@@ -33,6 +33,7 @@ mod released_data;
 mod retention;
 mod scrub;
 mod set_aside;
+mod staging;
 mod standalone;
 mod support;
 mod truncation;

@@ -102,7 +102,7 @@ fn a_server_begins_at_a_snapshot_without_segments() {
 }
 
 /// Answers the leader's newest ping, and returns the other outputs.
-fn pong(machine: &mut Machine, peer: u64) -> Vec<Output> {
+pub(super) fn pong(machine: &mut Machine, peer: u64) -> Vec<Output> {
     let round = machine.zab.next_ping_round() - 1;
     machine.recv(link(peer), Message::Pong { round });
     machine.take_outputs()
@@ -130,7 +130,7 @@ fn a_sync_waits_for_earlier_proposals_and_for_a_later_ping() {
     assert!(is_done(pong(&mut machine, 2)));
 }
 
-fn voters(ids: impl IntoIterator<Item = u64>) -> Membership {
+pub(super) fn voters(ids: impl IntoIterator<Item = u64>) -> Membership {
     let lines = ids.into_iter().map(|id| format!("server.{id}=h{id}:1:2\n"));
     Membership::parse(&lines.collect::<std::string::String>()).unwrap()
 }
@@ -201,5 +201,24 @@ fn members_that_could_not_take_effect_are_not_allowed() {
         let text = format!("{lines}group.1={}\nweight.255=99", ids.join(":"));
         let members = Membership::parse(&text).unwrap();
         assert_eq!(zab.may_propose_members(&members, 1), fits, "up to {last}");
+    }
+}
+
+#[test]
+fn a_snapshots_meta_advances_with_all_of_its_segments_or_with_none() {
+    let zxids = [z(1, 0), z(1, 1), z(1, 2), z(3, 0), z(3, 1)];
+    let (log, chain) = records(&zxids);
+    let without_segments = SnapshotMeta {
+        zxid: log[1].zxid,
+        chain: log[1].chain,
+        segments: EpochSegments::new(),
+    };
+    for (mut meta, rest, segments) in [
+        (SnapshotMeta::default(), &log[..], &[z(1, 2), z(3, 1)][..]),
+        (without_segments, &log[2..], &[]),
+    ] {
+        rest.iter().for_each(|record| meta.advance(record));
+        assert_eq!((meta.zxid, meta.chain), (z(3, 1), chain));
+        assert_eq!(meta.segments.lasts(), segments);
     }
 }

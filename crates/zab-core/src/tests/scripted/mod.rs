@@ -4,6 +4,7 @@ mod allowance;
 mod at_follower;
 mod at_leader;
 mod batches;
+mod changing_members;
 mod contract;
 mod embedding;
 mod heartbeats;
