@@ -93,6 +93,17 @@ impl StandaloneRun {
 }
 
 /// The id of a server's history, and the nonces of its recent epochs. The default has neither.
+///
+/// Zxids cannot tell two ensembles apart, because each has an epoch 1. A server with another
+/// ensemble's disk would look like one that lags, and its data would be replaced. So the first
+/// leader draws a random id, and each leader draws a nonce for its epoch. Both come from the
+/// generator that you pass to [`Zab::start`](crate::Zab::start), which therefore needs a random
+/// seed.
+///
+/// Store the value of each [`WriteHistory`](crate::io::Output::WriteHistory) beside the log, and
+/// put it into the [`Settings`](crate::Settings) at the next start. A server that dials another
+/// sends its [handshake](crate::Zab::handshake) first. If their histories differ, the other closes
+/// the link, and both keep their data.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct History {
     pub(crate) label: Option<Label>,

@@ -60,6 +60,30 @@ pub enum DiskMark {
 }
 
 /// The role of a server, and whether it may serve clients.
+///
+/// Each leader's term has a number, its *epoch*. The leader gives each record a *zxid* (epoch,
+/// counter), and commits it once a *quorum* of voters, usually a majority, has it on disk. The
+/// other servers are its *learners*: followers, which vote, and observers, which do not.
+///
+/// # Phases
+///
+/// A new leader must keep every record that an earlier one may have committed, so three phases come
+/// before it serves.
+///
+/// | Phase | Roles | What happens |
+/// | --- | --- | --- |
+/// | Election | `Looking` | The voters vote for the most recent log. The result is only a hint. |
+/// | Discovery | `LeadingPrepare`, `FollowingPrepare` | The leader picks a new epoch. A quorum, with no log ahead of the leader's, durably *promises* to reject older epochs. |
+/// | Synchronisation | `LeadingPrepare`, `FollowingPrepare` | The leader logs an empty record, the *epoch marker*. Each learner gets the records that it lacks (`DIFF`), first drops some of its own (`TRUNC`), or gets a snapshot (`SNAP`). A quorum's acknowledgement commits the leader's log. |
+/// | Broadcast | `Leading`, `Following` | The leader proposes, voters acknowledge, and all servers deliver. **Serve clients only in this phase.** |
+///
+/// A server returns to `Looking` from any phase when it loses its leader or its quorum.
+///
+/// # Who may vote
+///
+/// Each disk also stores a voter state, its [`Standing`]. A server is `Fresh` until the ensemble
+/// has formed, and then a `Member`. It is `Damaged` after losing records, and `Amnesiac` after
+/// losing its promise. In those two states, it cannot vote until a leader has restored it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Role {
     /// Looking for a leader.
