@@ -194,7 +194,7 @@ fn unknown_reads_overwrites_and_equal_operations_do_not_reach_the_bound() {
 
 #[test]
 fn reaching_the_bound_gives_advice_and_claims_no_violation() {
-    let message = failure_after_unknown_calls(Op::Add);
+    let message = failure_after_unknown_calls(|index| Op::Add(1 << (index % 24)));
     assert!(message.starts_with("the search gave up"), "{message}");
     assert!(message.contains("fewer clients") && !message.contains("linearizable"));
 }

@@ -16,6 +16,7 @@ mod game;
 mod history;
 mod lost_replies;
 mod machines;
+mod manual;
 #[cfg(mutants)]
 mod mutants;
 mod network;

@@ -1,3 +1,5 @@
+//! The main example of `docs/properties.md`. `manual.rs` compares the two.
+
 use tokio::sync::Notify;
 use vivarium_client::{Error, ErrorCode, runtime};
 use vivarium_sim::{History, Step, Workload, incidents, proptest};

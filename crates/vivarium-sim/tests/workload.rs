@@ -20,7 +20,7 @@ proptest! {
 
 #[test]
 fn the_manual_shows_this_invariant() {
-    let (_, shown) = include_str!("../../../docs/testing.md")
+    let (_, shown) = include_str!("../../../docs/properties.md")
         .split_once("fn versions_are_unique")
         .unwrap();
     assert!(include_str!("workload.rs").contains(shown.split_once("```").unwrap().0));
