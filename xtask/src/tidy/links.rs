@@ -19,7 +19,7 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
             for target in dead_in_rustdoc(&text, &library) {
                 findings.error(format!(
                     "{name}: rustdoc cannot follow the link to {target}; make it a reference \
-                     link, and override and list it in lib.rs, as crates/wal does"
+                     link, and override and list it in lib.rs, as crates/session does"
                 ));
             }
         }
