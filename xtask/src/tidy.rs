@@ -7,6 +7,7 @@ mod links;
 mod modules;
 mod no_std;
 mod platforms;
+mod printed;
 mod scripts;
 mod sources;
 mod tools;
@@ -102,7 +103,7 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
 
 /// Runs every check, even after a failure, and returns whether all passed.
 fn check(depth: Depth) -> Result<bool> {
-    let quick: [(&str, Check); 8] = [
+    let quick: [(&str, Check); 9] = [
         ("formatting", tools::check_formatting),
         ("dependencies and layers", dependencies::check),
         ("files", files::check),
@@ -110,6 +111,7 @@ fn check(depth: Depth) -> Result<bool> {
         ("scripts", scripts::check),
         ("modules", modules::check),
         ("links between documents", links::check),
+        ("pages that programs name", printed::check),
         ("cited scenarios", extra_runs::check),
     ];
     let lints: [(&str, Check); 2] = [

@@ -44,7 +44,7 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
 }
 
 /// Lines outside of code blocks.
-fn prose(text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn prose(text: &str) -> impl Iterator<Item = &str> {
     let mut is_code = false;
     text.lines().filter(move |line| {
         let is_fence = line.trim_start().starts_with("```");
