@@ -89,7 +89,7 @@ fn a_restore_undoes_deletions_and_changes() {
     other.server.stop();
 }
 
-/// The procedure in `docs/upgrades.md`.
+/// The procedure for a shared history ID in `CHANGELOG.md`.
 #[test]
 fn a_restore_into_new_directories_ends_a_shared_history_id() {
     use shell_std::{Config, DataDirectories, Server, ServerId, ServerSettings, WhenMissing};
