@@ -12,6 +12,7 @@ mod container;
 mod copies;
 mod defaults;
 mod ensemble;
+mod getting_started;
 mod interruptions;
 mod members;
 mod members_command;

@@ -11,7 +11,7 @@ pub(super) const ADMIN: Topic = Topic {
             "admin.enableServer",
             Reads::True,
             "false",
-            "Open the HTTP [admin port](monitoring.md#admin-port).",
+            "Open the HTTP [admin port](admin-port.md).",
         ),
         property(
             "admin.serverPort",

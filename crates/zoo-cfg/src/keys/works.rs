@@ -436,14 +436,14 @@ pub const TOPICS: &[Topic] = &[
                 "vivarium.memoryLimit",
                 Reads::Strictly,
                 "auto",
-                "The [memory limit](monitoring.md#memory), such as `2GiB`, or `off`. On Linux, `auto` is the smallest \
+                "The [memory limit](memory.md), such as `2GiB`, or `off`. On Linux, `auto` is the smallest \
                  of the cgroup's `memory.max` and `memory.high`, the machine's memory, and half of `ulimit -d` or `-v`.",
             ),
             property(
                 "vivarium.legacyErrorCodes",
                 Reads::Strictly,
                 "false",
-                "Fail writes at the [memory limit](monitoring.md#when-the-memory-is-full) with `BadArguments`, for \
+                "Fail writes at the [memory limit](memory.md#when-the-memory-is-full) with `BadArguments`, for \
                  clients that do not know `QuotaExceeded`.",
             ),
             property(
