@@ -1,5 +1,16 @@
 #![forbid(unsafe_code)]
 #![doc = include_str!("../README.md")]
+//!
+//! ## Polling in a loop
+//!
+//! A loop over this crate's futures and streams lets other tasks run, even if they are always ready
+//! or have ended. On any executor, it yields after about 10 ms or 128 results, whichever is later.
+//! Other work that exhausts tokio's cooperative budget does not delay them. Two cases need care:
+//!
+//! - In a `biased` `select!`, list a guard's `lost()` first. A branch that is always ready hides
+//!   those after it.
+//! - A loop that calls `poll!` on one of these futures, and then blocks for 10 ms, may never yield.
+//!   Use `now_or_never()` there.
 
 mod address;
 mod below;
