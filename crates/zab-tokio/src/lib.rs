@@ -7,8 +7,8 @@
 //!
 //! ## In the repository
 //!
-//! - `docs/reusing-the-crates.md#run-it` (The guide)
-//! - `docs/reusing-the-crates.md#large-states` (large states)
+//! - `docs/running-a-node.md#one-process-for-each-node` (The guide)
+//! - `docs/running-a-node.md#large-states` (large states)
 
 mod builder;
 mod changes;

@@ -11,6 +11,7 @@ mod cluster;
 mod commands;
 mod directories;
 mod encoding;
+mod guide;
 mod large_map;
 mod lifecycle;
 mod members;
@@ -26,7 +27,7 @@ mod versions;
 
 #[test]
 fn the_guide_shows_the_example_that_is_compiled() {
-    let guide = include_str!("../../../docs/reusing-the-crates.md");
+    let guide = include_str!("../../../docs/running-a-node.md");
     let code = include_str!("../examples/jobs/main.rs");
     let (_, code) = code.split_once("\n\n").unwrap();
     assert!(guide.contains(&format!("```rust\n{code}```")), "{code}");

@@ -1,4 +1,4 @@
-//! One node of a replicated job queue. The crate's README shows how to run three.
+//! One node of a replicated job queue. `docs/running-a-node.md` shows how to run three.
 
 mod front_end;
 mod queue;

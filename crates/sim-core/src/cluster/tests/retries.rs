@@ -88,7 +88,7 @@ fn the_search_catches_a_blind_retry() {
 
 #[test]
 fn the_guide_shows_this_client() {
-    let guide = include_str!("../../../../../docs/reusing-the-crates.md");
+    let guide = include_str!("../../../../../docs/state-machines.md");
     let mut blocks = guide
         .split("```")
         .filter_map(|it| it.strip_prefix("rust\n"));
