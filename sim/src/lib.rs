@@ -1,5 +1,6 @@
 #![forbid(unsafe_code)]
 // Rustdoc cannot follow the README's links to files, so these definitions override them.
+//! [simulate]: #in-the-repository
 //! [testing]: #in-the-repository
 //! [model-checking]: #in-the-repository
 //! [simulators]: #in-the-repository
@@ -24,7 +25,8 @@
 //!
 //! ## In the repository
 //!
-//! - `docs/testing.md`
+//! - `docs/simulate.md` (Run a seed and read a failure)
+//! - `docs/testing.md` (Search for bugs)
 //! - `sim/model-checking.md` (model checking)
 //! - `crates/README.md#simulators` (one table)
 //! - `sim/script/README.md` (`sim-script`)
@@ -41,7 +43,7 @@
 //! - `sim/faults.md#the-fault-budget` (fault budget)
 //! - `sim/faults.md`
 //! - `docs/changing-the-server.md#add-a-setting`
-//! - `docs/scenarios.md#the-shipped-mechanisms` (`shipped mechanisms`)
+//! - `docs/scenario-reference.md#the-shipped-mechanisms` (`shipped mechanisms`)
 //! - `sim/unreached.txt`
 
 mod catalogue;

@@ -37,8 +37,8 @@ fn a_syntax_error_shows_the_closest_fault() {
 fn the_manual_lists_every_fault() {
     let table = Fault::syntax_table();
     assert!(
-        include_str!("../faults.md").ends_with(&table),
-        "sim/faults.md must end with:\n{table}"
+        crate::manual::page("docs/scenario-reference.md").ends_with(&table),
+        "docs/scenario-reference.md must end with:\n{table}"
     );
 }
 

@@ -14,6 +14,7 @@ mod golden;
 mod helpers;
 mod holds;
 mod integrity;
+mod manual;
 mod members;
 mod migration;
 mod mistakes;

@@ -163,7 +163,8 @@ fn the_shipped_mechanisms_follow_the_tick_and_yield_to_knobs_in_any_order() {
 
 #[test]
 fn the_examples_of_the_manual_pass_with_the_shipped_mechanisms() {
-    let blocks = include_str!("../../docs/scenarios.md").split("```");
+    let page = crate::manual::page("docs/scenario-reference.md");
+    let blocks = page.split("```");
     let texts = blocks.filter_map(|block| block.strip_prefix("text"));
     let examples = Vec::from_iter(texts.filter(|text| text.contains("\nensemble ")));
     assert!(!examples.is_empty());

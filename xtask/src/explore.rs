@@ -10,7 +10,8 @@ use std::process::{ExitCode, Stdio};
 use xtask::{cargo, executable, probes, program, root, shared_build};
 
 const HELP: &str = "\
-Model-check the protocol within small scopes (see docs/testing.md).
+Run a bounded model check of the replication protocol (see sim/model-checking.md).
+A scope is a starting state and a few faults. Most scopes stop at a limit, so this is no proof.
 
 Usage: cargo xtask simulate explore [--scope NAME] [--mutant NAME]
 

@@ -31,7 +31,7 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Simulates a whole ensemble from a seed: servers, clients, networks, disks and clocks. Every run
-/// is checked for correctness, and the same seed gives the same run on every machine.
+/// is checked for correctness, and one seed at one commit gives the same run on every machine.
 #[derive(Parser)]
 #[command(
     name = "cargo xtask simulate",
@@ -62,7 +62,7 @@ Examples:
     cargo xtask simulate fleet --near fault-in-a-restore --minutes 1
 
 When a run fails, the output ends with a command that reproduces it.
-See docs/testing.md.
+See docs/simulate.md.
 
 Exit codes:
   0   passed, or void: the run left the fault model
@@ -99,7 +99,7 @@ enum Task {
     /// Detect changes in behaviour: repeat the reference runs, and compare their hashes with
     /// sim/golden.json.
     Golden(golden::Options),
-    /// Check the protocol exhaustively, within small scopes.
+    /// Run a bounded model check of the replication protocol (see sim/model-checking.md).
     Explore,
     /// Turn on each deliberate bug in turn, and search for a seed that detects it.
     Mutants,
