@@ -412,6 +412,7 @@ fn the_links_in_the_debian_package_lead_to_its_files() {
     for name in ["install.md", "configuration.md", "CHANGELOG.md"] {
         assert!(documents.join(name).is_file(), "{name}");
     }
+    assert!(!documents.join("apache").exists());
     let (mut paths, mut links) = (vec![documents], 0);
     while let Some(path) = paths.pop() {
         if path.is_dir() {
