@@ -1,13 +1,16 @@
 //! Looks for a member list in a server's data, before a start creates or changes any file.
 
 use crate::outcome::ServeError;
-use crate::running::lock_timeout;
 use replica::{StartError, StoredState};
 use shell_std::{DataDirectories, DirectoryError, FileDisk, SpawnError, WhenMissing};
-use vivarium_log::Log;
+use std::path::Path;
+use std::time::Duration;
 use zoo_cfg::ServerConfig;
 
-pub(crate) fn holds_members(config: &ServerConfig, log: Log) -> Result<bool, ServeError> {
+pub(crate) fn holds_members(
+    config: &ServerConfig,
+    lock_timeout: impl Fn(&Path) -> Duration,
+) -> Result<bool, ServeError> {
     // If one directory is missing, the other may have the list. Recovery judges the loss.
     let mut used = [&config.data_dir, &config.data_log_dir]
         .into_iter()
@@ -21,12 +24,9 @@ pub(crate) fn holds_members(config: &ServerConfig, log: Log) -> Result<bool, Ser
     };
     let log_dir = used.next().unwrap_or(data_dir);
     let directories = match DataDirectories::open_read_only(data_dir, log_dir) {
-        Err(DirectoryError::InUse(_)) => DataDirectories::open_patiently(
-            data_dir,
-            log_dir,
-            WhenMissing::Refuse,
-            lock_timeout(log),
-        ),
+        Err(DirectoryError::InUse(_)) => {
+            DataDirectories::open_patiently(data_dir, log_dir, WhenMissing::Refuse, lock_timeout)
+        }
         opened => opened,
     };
     let mut disk = FileDisk::new(directories?);

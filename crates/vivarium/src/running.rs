@@ -36,7 +36,7 @@ pub use crate::compat::{all_settings, options, settings};
     reason = "a setting that is parsed must be passed on"
 )]
 pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSettings, ServeError> {
-    configured.check_sole_voter(|| holds_members(&configured.server, log))?;
+    configured.check_sole_voter(|| holds_members(&configured.server, lock_timeout(log)))?;
     let Configured {
         server,
         members,
@@ -294,7 +294,7 @@ pub(crate) fn basic_settings(config: ServerConfig, log: Log) -> Result<ServerSet
 }
 
 /// How long to wait for a directory that another server uses. Logs the wait.
-pub(crate) fn lock_timeout(log: Log) -> impl Fn(&Path) -> Duration {
+fn lock_timeout(log: Log) -> impl Fn(&Path) -> Duration {
     move |directory: &Path| {
         log.warn(format_args!(
             "another server uses {}: waiting up to {} s for it to end",

@@ -14,6 +14,7 @@ mod auth;
 mod client_login;
 mod compat;
 pub mod dynamic_config;
+mod dynamic_sole_voter;
 mod encryption;
 mod failover;
 mod files;
