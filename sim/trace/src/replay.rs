@@ -14,6 +14,7 @@ const LADDER_LINES: usize = 30;
 
 pub const HELP: &str = "\
 goto EVENT | goto 12.5s     go to an event, or to a time
+goto broken                 go to the violation
 step [N], back [N]          move forwards or backwards
 break on CONDITION, clear   set or clear breakpoints: durable s2 1.2 · sent s1 proposal 1.3 · became s3 leading
 run                         continue to the next breakpoint, the violation or the end

@@ -465,7 +465,7 @@ fn instruction_counts(options: &Options) -> [Case; 7] {
     })
 }
 
-/// The table of sizes in `docs/reusing-the-crates.md`.
+/// The table of sizes in `docs/running-a-node.md`.
 fn large_states() -> Vec<Case> {
     let case = |kind, name, megabytes| {
         let name = format!("large state: {megabytes} MB, {name}");

@@ -552,7 +552,7 @@ impl World {
         });
     }
 
-    /// Checks that a message claims only what the sender's disk holds (`zab/invariants.md` §20, S18
+    /// Checks that a message claims only what the sender's disk holds (`sim/oracles.md`, S18
     /// to S20).
     fn check_send(&mut self, id: ServerId, link: LinkId, message: &Message) {
         let image = &self.nodes[&id].disk.image;
