@@ -22,7 +22,7 @@ faults end at 5s
 "#;
 
 fn failure(lines: &str) -> Option<String> {
-    let scenario = Scenario::read(&format!("{CATCH_UP}{lines}")).unwrap();
+    let scenario = Scenario::read(&format!("{CATCH_UP}{lines}")).expect("valid");
     sim::run_scenario(&scenario).surprise
 }
 
