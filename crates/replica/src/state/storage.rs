@@ -14,7 +14,8 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 use wal::{
-    Directory, Disk, Finding, FreeSpace, Recovered, RecoveryError, TaskId, VectoredTask, WalConfig,
+    Directory, Disk, Finding, FreeSpace, Recovered, RecoveryError, SnapshotError, TaskId,
+    VectoredTask, WalConfig,
 };
 use watch::WatchTable;
 use zab_core::Role;
@@ -301,6 +302,11 @@ impl State {
 /// the scrub would never report them.
 fn count_corrupt_files(findings: &[Finding]) -> u64 {
     let files = findings.iter().filter_map(|finding| match finding {
+        // An absent file says nothing about the disk's health: its volume may not be mounted.
+        Finding::SnapshotInvalid {
+            why: SnapshotError::Missing,
+            ..
+        } => None,
         Finding::Damage { file, .. }
         | Finding::DamageBelowBase { file, .. }
         | Finding::SnapshotInvalid { file, .. } => Some(file),

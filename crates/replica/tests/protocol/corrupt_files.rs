@@ -32,6 +32,16 @@ fn invalid_snapshots_count() {
 }
 
 #[test]
+fn a_missing_snapshot_does_not_count() {
+    let mut disk = released();
+    disk.files.retain(|file, _| file.name != NEWEST_SNAPSHOT);
+    let mut server = Standalone::start_on(disk, config());
+    let finding = &server.replica.findings()[0];
+    assert!(matches!(finding, Finding::SnapshotInvalid { .. }));
+    assert_eq!(count_in(&server.four_letters("mntr")), 0);
+}
+
+#[test]
 fn a_damaged_record_counts_even_if_a_snapshot_covers_it() {
     let (finding, count) = start_after(SEGMENT, |it| it[1_000] ^= 1);
     assert!(matches!(finding, Finding::DamageBelowBase { .. }));
