@@ -145,7 +145,7 @@ impl Need {
         }
     }
 
-    /// One value of each variant, from which the manual is generated.
+    /// One value of each variant, against which the manual is checked.
     #[doc(hidden)]
     pub fn examples() -> Vec<Need> {
         let (leader, servers) = (ServerId(2), vec![ServerId(2)]);
