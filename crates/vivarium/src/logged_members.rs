@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 use zoo_cfg::ServerConfig;
 
-pub(crate) fn holds_members(
+pub(crate) fn allows_sole_voter_file(
     config: &ServerConfig,
     lock_timeout: impl Fn(&Path) -> Duration,
 ) -> Result<bool, ServeError> {
@@ -30,8 +30,10 @@ pub(crate) fn holds_members(
         opened => opened,
     };
     let mut disk = FileDisk::new(directories?);
-    StoredState::holds_members(&mut disk, config.replica.me, rand::random()).map_err(|error| {
-        let error = error.with_paths(&|file| disk.display(file));
-        SpawnError::from(StartError::Recovery(error)).into()
-    })
+    StoredState::allows_sole_voter_file(&mut disk, config.replica.me, rand::random()).map_err(
+        |error| {
+            let error = error.with_paths(&|file| disk.display(file));
+            SpawnError::from(StartError::Recovery(error)).into()
+        },
+    )
 }

@@ -4,7 +4,7 @@ use crate::audit::audit_log;
 use crate::config::{PeerKerberosSettings, PeerListenOn, ServerConfig};
 use crate::kerberos;
 use crate::log::Log;
-use crate::logged_members::holds_members;
+use crate::logged_members::allows_sole_voter_file;
 use crate::member_files;
 use crate::notices;
 use crate::outcome::ServeError;
@@ -36,7 +36,8 @@ pub use crate::compat::{all_settings, options, settings};
     reason = "a setting that is parsed must be passed on"
 )]
 pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSettings, ServeError> {
-    configured.check_sole_voter(|| holds_members(&configured.server, lock_timeout(log)))?;
+    configured
+        .check_sole_voter(|| allows_sole_voter_file(&configured.server, lock_timeout(log)))?;
     let Configured {
         server,
         members,

@@ -60,11 +60,19 @@ fn written_files(home: &TestDir) -> Vec<PathBuf> {
         .collect()
 }
 
+/// The message of a start that fails with `code` and changes no file.
 #[track_caller]
-fn assert_refused(home: &TestDir, dynamic: &Path) {
+fn refusal(code: i32, home: &TestDir, dynamic: &Path) -> String {
     let file = config(home, dynamic, "");
     let before = contents(home.path());
-    let stderr = expect_exit(2, &["serve", &file]);
+    let stderr = expect_exit(code, &["serve", &file]);
+    assert!(contents(home.path()) == before, "a file has changed");
+    stderr
+}
+
+#[track_caller]
+fn assert_refused(home: &TestDir, dynamic: &Path) {
+    let stderr = refusal(2, home, dynamic);
     let advice = [
         "correct the list",
         "second ensemble",
@@ -72,7 +80,6 @@ fn assert_refused(home: &TestDir, dynamic: &Path) {
     ];
     let places = advice.map(|text| stderr.find(text).expect(&stderr));
     assert!(places.is_sorted(), "{stderr}");
-    assert!(contents(home.path()) == before, "a file has changed");
 }
 
 #[test]
@@ -144,6 +151,65 @@ fn a_server_with_its_data_starts_from_every_file_that_it_wrote() {
         }
         server.stop();
     }
+}
+
+/// Runs the two voters in `list`, reconfigures them with the line `change`, and returns the first.
+fn former_member(list: &str, change: &str) -> (TestDir, PathBuf) {
+    let [first, second] = [1, 2].map(|id| prepare(id, "servers", list));
+    let [mut server, _other] = [&first, &second].map(|(home, file)| start(home, file, GROWS));
+    ask(&server, &["reconfig", "-add", change]);
+    server.stop();
+    first
+}
+
+#[test]
+fn a_file_that_would_override_the_logged_voters_is_refused() {
+    for is_refounded in [true, false] {
+        let [one, two, three] = lines();
+        let (home, dynamic) = former_member(&format!("{one}\n{two}"), &observer(&three));
+        if is_refounded {
+            expect_exit(0, &["refound", &config(&home, &dynamic, "")]);
+        } else {
+            fs::write(&dynamic, &one).unwrap();
+            let mut server = start(&home, &dynamic, "");
+            ask(&server, &["create", "/a"]);
+            server.stop();
+        }
+        fs::write(&dynamic, format!("{one}\n{}", observer(&two))).unwrap();
+        assert_refused(&home, &dynamic);
+    }
+}
+
+#[test]
+fn a_refounded_sole_voter_starts_from_its_own_file() {
+    let [one, two] = lines();
+    let (home, _) = former_member(&format!("{one}\n{two}"), &observer(&two));
+    let own = written_files(&home).pop().unwrap();
+    expect_exit(0, &["refound", &config(&home, &own, "")]);
+    ask(&start(&home, &own, ""), &["create", "/a"]);
+}
+
+#[test]
+fn a_damaged_or_missing_log_that_hides_the_list_is_reported() {
+    let [one, two] = lines();
+    let (home, dynamic) = prepare(1, "servers", &one);
+    let mut server = start(&home, &dynamic, GROWS);
+    ask(&server, &["create", "/a", "needle"]);
+    ask(&server, &["reconfig", "-add", &observer(&two)]);
+    server.stop();
+    let own = written_files(&home).pop().unwrap();
+    let log = home.data().join("log/vivarium-1");
+    let segment = log.join("log.0000000000000001");
+    let mut bytes = fs::read(&segment).unwrap();
+    let place = bytes.windows(6).position(|it| it == b"needle").unwrap();
+    bytes[place] ^= 1;
+    fs::write(segment, bytes).unwrap();
+    let said = refusal(10, &home, &own);
+    assert!(said.contains("is damaged at byte"), "{said}");
+
+    fs::remove_dir_all(log).unwrap();
+    let said = refusal(10, &home, &own);
+    assert!(said.contains("mount the log's disk"), "{said}");
 }
 
 #[test]

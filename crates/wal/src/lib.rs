@@ -35,6 +35,8 @@ pub use format::identity::DataIdentity;
 pub use free_space::FreeSpace;
 pub use memory_disk::{MemoryDisk, MemoryDiskError};
 pub use misuse::Misuse;
+#[doc(hidden)]
+pub use recovery::Preview;
 pub use recovery::{Archive, Finding, FoundError, Recovered, RecoveryError, RefoundError, Span};
 #[doc(hidden)]
 pub use recovery::{Evidence, Loss, Opening};

@@ -1,23 +1,25 @@
 //! Applies the rule in `sole_voter.rs` to a dynamic config file.
 //!
 //! A server must still start from a dynamic file that it wrote. The name of a file does not show
-//! who wrote or edited it. But a server writes only lists that it has logged, and a logged list
-//! overrides the roles in the file.
+//! who wrote or edited it. But a server writes only lists that it has logged, so its data decides.
+//! A member's logged list overrides the roles in the file, so any list will do. After `refound` or
+//! a standalone run the file overrides the log, so the newest list must name the same sole voter.
 
 use crate::sole_voter::{is_sole_voter, refusal};
 use crate::text::trim;
 use crate::{Configured, LoadError};
 
 impl Configured {
-    /// Refuses a server that only its dynamic config file makes the sole voter. `holds_members`
-    /// tells whether the server's data holds a member list, and is called only if that decides.
+    /// Refuses a server that only its dynamic config file makes the sole voter. `data_allows`
+    /// tells whether a member list in the server's data overrides or confirms the file, and is
+    /// called only if that decides.
     ///
     /// # Errors
-    /// For such a server, and if `holds_members` fails.
+    /// For such a server, and if `data_allows` fails.
     #[doc(hidden)]
     pub fn check_sole_voter<E: From<LoadError>>(
         &self,
-        holds_members: impl FnOnce() -> Result<bool, E>,
+        data_allows: impl FnOnce() -> Result<bool, E>,
     ) -> Result<(), E> {
         let value = |key| Some(&self.file.iter().rfind(|it| trim(&it.0) == key)?.1);
         let (Some(path), Some(dynamic)) = (&self.path, value("dynamicConfigFile")) else {
@@ -27,12 +29,12 @@ impl Configured {
         let is_meant =
             value("standaloneEnabled").is_some_and(|it| it.to_lowercase().contains("false"));
         let me = self.server.replica.me;
-        if is_meant || !is_sole_voter(&self.server.servers, me) || holds_members()? {
+        if is_meant || !is_sole_voter(&self.server.servers, me) || data_allows()? {
             return Ok(());
         }
         let why = format!(
-            "the dynamicConfigFile {dynamic} lists server {me} as the only voter, but no member \
-             list was found in this server's data to confirm that"
+            "the dynamicConfigFile {dynamic} lists server {me} as the only voter, but this \
+             server's data has no current member list that confirms it"
         );
         Err(LoadError::Config(path.display().to_string(), refusal(&why)).into())
     }
@@ -67,7 +69,7 @@ mod tests {
             let text = format!("dataDir={data}\ndynamicConfigFile={dynamic}\n{setting}");
             fs::write(path("zoo.cfg"), text).unwrap();
             let configured = load(&[path("zoo.cfg")], &[]).unwrap();
-            let check = |holds| configured.check_sole_voter::<LoadError>(|| Ok(holds));
+            let check = |allows| configured.check_sole_voter::<LoadError>(|| Ok(allows));
             check(true).unwrap();
             assert_eq!(check(false).is_err(), depends, "{me} {other} {setting}");
         }

@@ -79,7 +79,7 @@ impl<E> Verdict<E> {
         }
     }
 
-    fn loss<D: Disk>(&self, access: &Access<'_, D>) -> Option<Loss> {
+    pub(super) fn loss<D: Disk>(&self, access: &Access<'_, D>) -> Option<Loss> {
         // An earlier start gave up the log, with any records that listed other voters. Without this:
         // 1. A reconfiguration adds voters that the config file does not list.
         // 2. The log is lost, and so is the promise that says so.
