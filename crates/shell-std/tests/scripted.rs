@@ -4,8 +4,10 @@
 
 use recording::{RecordTo, beginning_of, for_each_event, record, restart, runs};
 use replica::io::Input;
-use replica::{PeerKerberosAnswer, Reading};
-use shell_core::{Connection, FileJob, Io, Listener, ServerLoop, ServerSettings, SocketId};
+use replica::{Command, PeerKerberosAnswer, Reading};
+use shell_core::{
+    Connection, FileJob, Inspector, Io, Listener, Mailbox, ServerLoop, ServerSettings, SocketId,
+};
 use sim::{Options, Profile, Tracing};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -13,7 +15,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::rc::Rc;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
 use wal::{DiskTask, FreeSpace};
 use wal_fs::{DataDirectories, DiskReport, WhenMissing};
 use zab_core::LinkId;
@@ -93,6 +95,7 @@ enum Event {
     Descriptors(u64, u64),
     Kerberos(LinkId, PeerKerberosAnswer),
     FileUpdated(io::Result<()>),
+    Command(Command),
 }
 
 #[test]
@@ -175,6 +178,8 @@ fn drive(run: &Path, replayed: &Path) -> u64 {
     let outcome = Arc::clone(&next_outcome);
     settings.file_writer = Some(Arc::new(move |_| outcome.lock().unwrap().take().unwrap()));
     let mut server = ServerLoop::new(replica, fake_io, settings);
+    let (sender, messages) = mpsc::channel();
+    let inspector = Inspector::new(Mailbox::new(move |it| sender.send(it).unwrap()));
     for batch in batches(run) {
         {
             let mut script = script.borrow_mut();
@@ -201,6 +206,10 @@ fn drive(run: &Path, replayed: &Path) -> u64 {
                 ),
                 Event::Descriptors(open, limit) => server.descriptors(open, limit),
                 Event::Kerberos(link, answer) => server.peer_kerberos_answered(link, answer),
+                Event::Command(command) => {
+                    inspector.command(command);
+                    server.handle(messages.recv().unwrap()).unwrap();
+                }
                 Event::FileUpdated(outcome) => {
                     *next_outcome.lock().unwrap() = Some(outcome);
                     let job = script.borrow_mut().file_jobs.pop_front().unwrap();
@@ -299,6 +308,7 @@ fn event(input: &Input<'_>, open_links: &BTreeSet<LinkId>) -> Option<Event> {
         }),
         Input::PeerKerberos { link, answer } => Event::Kerberos(*link, answer.clone()),
         Input::FileUpdated { outcome, .. } => Event::FileUpdated(outcome.map_err(io::Error::other)),
+        Input::Command(command) => Event::Command(*command),
         Input::BatchEnd | Input::Timeout => return None,
         other => panic!("the script has no event for {other:?}"),
     })
