@@ -43,7 +43,7 @@ impl Process for Host {
 
     fn has_its_data(&self) -> bool {
         self.replica()
-            .filter(|replica| !replica.is_outgrown())
+            .filter(|replica| !replica.is_outgrown() && !replica.is_loading())
             .is_some_and(|replica| replica.summary().standing == Standing::Member)
     }
 

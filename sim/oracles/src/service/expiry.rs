@@ -87,10 +87,14 @@ impl Service {
         if !(0..processes.len()).all(is_settled) {
             return Ok(());
         }
-        let is_interrupted = self
-            .all_idle_at
-            .replace(now)
-            .is_none_or(|last| now > last + tick * 9 / 10);
+        // A removed server reports for one more tick, and its sessions may count from its last
+        // report (`zab/leases.md` §15.1).
+        let is_leaving = self.ports.iter().any(|port| {
+            let is_recent = !port.clock.has_passed(tick, port.role_since, now);
+            port.has_leader() && !port.status.is_member && is_recent
+        });
+        let last_idle = self.all_idle_at.replace(now);
+        let is_interrupted = is_leaving || last_idle.is_none_or(|last| now > last + tick * 9 / 10);
         let ports = self.ports.iter().filter(|port| port.has_leader());
         let slowest = ports
             .clone()
