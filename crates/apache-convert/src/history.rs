@@ -65,29 +65,18 @@ pub(crate) fn read(files: &ApacheFiles, log: Log) -> Result<StoredState, MoveErr
         return Err(Unusable::of(newest_path)(why));
     }
     let (replayed, end) = (order.last(), loader.snapshot_end);
-    // A backup may be named after its last zxid, so a name alone does not show that it is whole.
-    if replayed >= end && !files.logs.is_empty() {
+    if replayed >= end {
         return loader.finish(replayed, log);
     }
-    let missing = if files.logs.is_empty() {
-        "there is no transaction log".to_owned()
-    } else {
-        format!("no transaction log has the writes after {replayed}")
-    };
     log.warn(format_args!(
-        "the snapshot ends at zxid {end}, but {missing}; if clients wrote \
+        "the snapshot ends at zxid {end}, but no transaction log has the writes after {replayed}; if clients wrote \
          while Apache took the snapshot, the result may hold part of a multi, or a write without an earlier one; \
          check the data, or move the result away and import a stopped server's snapshots and logs"
     ));
     // A digest that differs would be blamed on Apache's leader.
     loader.digest = None;
     // With an earlier zxid, new writes could reuse those of the imported znodes.
-    let last = if replayed < end {
-        snapshot_last
-    } else {
-        replayed
-    };
-    loader.finish(last, log)
+    loader.finish(snapshot_last, log)
 }
 
 /// Reads the logs of a server without a snapshot. Version 3.4 writes its first snapshot only after

@@ -143,17 +143,9 @@ fn apache_data_survives_import_and_export() {
             "{path:?} is private"
         );
     }
-    let import = |name| {
-        let (back, to) = (text(&back), home.path().join(name));
-        expect_exit(0, &["import", back, "--log-dir", back, "--to", text(&to)])
-    };
-    let error = import("again");
-    assert!(error.contains("part of a multi"), "{error}");
-    assert_eq!(error.matches("WARN").count(), 1, "{error}");
-    // Beside a log, even an empty one, the import checks the exported digest.
-    let empty_log = b"ZKLG\0\0\0\x02\0\0\0\0\0\0\0\0";
-    fs::write(back.join("version-2/log.1"), empty_log).unwrap();
-    let error = import("checked");
+    let again = home.path().join("again");
+    let (back, again) = (text(&back), text(&again));
+    let error = expect_exit(0, &["import", back, "--log-dir", back, "--to", again]);
     assert!(!error.contains("WARN"), "{error}");
 }
 
@@ -415,21 +407,6 @@ fn an_import_warns_only_if_the_log_ends_before_the_snapshot() {
             let result = format!("6 nodes and 0 sessions up to zxid {reached:#x} ");
             assert!(said.contains(&result), "{said}");
         }
-    }
-}
-
-#[test]
-fn an_import_without_a_log_warns_even_if_the_name_has_the_last_zxid() {
-    for file in snapshot_formats(0x68, 0x69) {
-        let home = TestDir::new();
-        fs::write(home.path().join("snapshot.69"), file).unwrap();
-        let said = expect_exit(
-            0,
-            &["import", text(home.path()), "--to", text(&home.data())],
-        );
-        assert!(said.contains("part of a multi"), "{said}");
-        assert!(!said.contains("digest"), "{said}");
-        assert!(said.contains("up to zxid 0x69 "), "{said}");
     }
 }
 
