@@ -25,6 +25,7 @@ mod peer_auth;
 mod reading;
 mod records;
 mod security;
+mod start;
 mod text;
 mod tuning;
 
@@ -43,11 +44,9 @@ use crate::net::AddressChanges;
 use crate::net::Net;
 use crate::panics;
 use crate::playback::Playback;
-use replica::io::Input;
 use replica::{Config, ConnId, PeerKerberosAnswer, PeerKerberosToken, Replica};
 use sim_core::internal::{
-    Clock, ConnNumber, DiskError, Domain, Micros, Noise, Queue, Rng, SECOND, Side, SimDisk,
-    SocketEvent,
+    Clock, ConnNumber, Domain, Micros, Noise, Queue, Rng, SECOND, Side, SimDisk, SocketEvent,
 };
 use sim_model::collections::SortedMap;
 use sim_oracles::checks::Oracles;
@@ -60,7 +59,7 @@ use sim_script::names::server_name;
 use sim_script::settings::Settings;
 use sim_trace::hash::TraceHash;
 use sim_trace::notes::Notes;
-use sim_trace::trace::{Kind, Recorder};
+use sim_trace::trace::Kind;
 use std::collections::VecDeque;
 use std::path::PathBuf;
 use wal::{Directory, DiskOp, FreeSpace, TaskId};
@@ -318,152 +317,6 @@ impl Host {
     /// Whether a process runs and is not paused.
     pub(crate) fn is_active(&self) -> bool {
         self.replica.is_some() && self.paused_at.is_none()
-    }
-
-    fn server_settings(&self, settings: &Settings) -> replica::Settings {
-        let mut server = replica::Settings::from(self.config.clone());
-        server.members = self.members.clone();
-        server.is_new = self.has_initialize_file;
-        config::configure(&mut server, self.index, settings);
-        server.memory_limit = self.raised_memory_limit.or(server.memory_limit);
-        server
-    }
-
-    /// Starts a process, which recovers from the disk. A failed start is a violation unless a fault
-    /// explains it.
-    pub(crate) fn start(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
-        assert!(self.replica.is_none(), "a host runs one process");
-        let now = cx.queue.now();
-        self.process += 1;
-        self.clock.boot = now;
-        self.batches = 0;
-        self.loss_trials = copies::LossTrials::default();
-        let key = (self.noise_key(), self.process);
-        let benign = self.process << 8 | self.noise_key();
-        self.config.seed = cx.noise.key(Domain::Server, key, benign);
-        let (local, wall) = (self.clock.local(now), self.clock.wall(now));
-        let mut server = self.server_settings(cx.settings);
-        if cx.settings.migration.is_some_and(|it| it.has_served) && cx.oracles.epochs() == 0 {
-            server.migrate_from.clear();
-        }
-        self.read_files(&mut server, cx);
-        if let Some(Unmounted::Directory(missing)) = self.unmounted {
-            return self.start_without(missing, server, cx);
-        }
-        if self
-            .unmounted
-            .take_if(|it| matches!(it, Unmounted::NewLog))
-            .is_some()
-        {
-            self.add_log_disk(&server, cx)?;
-        }
-        cx.oracles
-            .on_configured(self.index, observation::limits(&server), self.clock);
-        let has_mixed_directories = self.has_mixed_directories();
-        let failed_reads = self.disk.failed_reads();
-        let disk = &mut self.disk;
-        self.last_verdict = now;
-        self.accepted_peers = 0;
-        self.accepted_clients = 0;
-        let started = panics::catch(|| self.records.start(server, disk, local, wall));
-        self.disk.crash_after(None);
-        let has_read_failed = self.disk.failed_reads() > failed_reads;
-        let name = server_name(self.index);
-        let started = started.map_err(|panic| {
-            let seen = format!("{name} panicked while it recovered: {panic}");
-            Rule::NoServerPanic.violated(seen).server(self.index)
-        })?;
-        Rule::NoServerPanic.checked();
-        if self.refusal.is_some() {
-            Rule::OwnDisk.checked();
-        } else if started.is_ok() {
-            Rule::Restart.checked();
-        }
-        let mut replica = match started {
-            Ok(_) if self.refusal.is_some() => {
-                let seen = format!("{name} starts from a disk that is not its current one");
-                return Err(Rule::OwnDisk.violated(seen).server(self.index));
-            }
-            Ok(replica) => replica,
-            Err(_) if self.disk.failed() == Some(DiskError::Died) => {
-                cx.notes
-                    .add(now, name, "dies within its recovery".to_owned());
-                let crash = self.crash_in_recovery.take().unwrap_or(Crash::lost());
-                return Ok(Step::Crashes(crash));
-            }
-            Err(error)
-                if self.disk.failed().is_some()
-                    || (has_read_failed && self.disk.has_lost_directory())
-                    || self.refusal.is_some()
-                    || self.mistake.is_some()
-                    || (cx.settings.beyond
-                        && (self.disk.external_changes() > 0
-                            || cx.oracles.is_corrupt(self.index))) =>
-            {
-                Rule::Restart
-                    .excused("because the disk fails, is foreign, lacks files for a while, or is damaged beyond the budget");
-                return Ok(self.refuse(error.to_string(), cx));
-            }
-            // The files include what is behind an unreadable sector.
-            Err(error)
-                if crate::advice::says_to_list_members(&error.to_string())
-                    && self.config_omits_other_voters()
-                    && (self.disk.is_unreadable()
-                        || !cx
-                            .oracles
-                            .names_another_voter(self.index, &self.disk.files())) =>
-            {
-                Rule::Restart.excused("because the damaged server knows no other voter");
-                return Ok(self.refuse(error.to_string(), cx));
-            }
-            Err(error) => {
-                let seen = format!("{name} cannot start: {error}");
-                return Err(Rule::Restart.violated(seen).server(self.index));
-            }
-        };
-        let (zab, is_whole) = (replica.summary(), replica.hooks().is_whole());
-        if is_whole && has_mixed_directories {
-            let what = "starts from two directories that name different logs";
-            return Err(Rule::OwnDisk.violated_by(self.index, what));
-        }
-        cx.oracles
-            .check_verdict(self.index, &zab, is_whole, has_read_failed)?;
-        replica.hooks().record_applied();
-        replica.hooks().record_lease_steps();
-        if self.process % 2 == 1 && cx.settings.earlier_handshakes.contains(&(self.index + 1)) {
-            self.records.end();
-            replica.hooks().use_previous_handshake();
-        }
-        self.loaded_from = text::recovered_files(&replica, &self.disk);
-        self.charged_work = replica.work();
-        self.replica = Some(replica);
-        cx.net.up(self.index, self.process);
-        cx.trace_hash
-            .push(now, 20, self.noise_key(), &self.process.to_be_bytes());
-        cx.notes.add_as(
-            Kind::Start,
-            now,
-            name,
-            format!("starts, number {}", self.process),
-        );
-        self.busy_until = now;
-        self.crash_in_recovery = None;
-        if let Some(plan) = self.crashes_after_start.pop_front() {
-            self.crash_at_output = Some(plan);
-        }
-        cx.notes.record(Recorder::handles_all);
-        let mut step = self.apply_outputs(cx)?;
-        if step == Step::Alive {
-            step = self.handle(Input::BatchEnd, cx)?;
-        }
-        self.schedule_next_step(step, cx)
-    }
-
-    pub(crate) fn refuse(&mut self, message: String, cx: &mut Context<'_>) -> Step {
-        let text = format!("refuses to start: {message}");
-        cx.notes.add(cx.queue.now(), server_name(self.index), text);
-        self.complaint = Some(message);
-        Step::Crashes(self.disk_crash(CrashKind::Refusal, cx.settings))
     }
 
     /// Whether the config file names another voter.
