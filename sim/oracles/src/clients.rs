@@ -341,7 +341,7 @@ impl Watches {
             watch.has_reconnected && between.any(|zxid| timeline.is_hidden(&watch.path, zxid))
         };
         match (watch.fired, first) {
-            (Some(fired), None) if self.is_hidden_creation(timeline, watch, fired) => {
+            (Some(fired), None) if self.is_late_hidden_change(timeline, watch, fired) => {
                 Rule::NoSpuriousEvent.excused(UNREADABLE);
                 Ok(())
             }
@@ -412,18 +412,18 @@ impl Watches {
         }
     }
 
-    /// Whether `fired` is the late event of an older watch, from which an ACL hid the creation of
-    /// the znode. An event fires all data watches on its path, as in the Java client.
-    fn is_hidden_creation(&self, timeline: &Timeline, watch: &Watch, fired: Fired) -> bool {
+    /// Whether `fired` is the late event of an older watch, from which an ACL hid a change of the
+    /// znode. The client restores that watch when it reconnects, and the event then fires the newer
+    /// watches on its path too, as in the Java client.
+    fn is_late_hidden_change(&self, timeline: &Timeline, watch: &Watch, fired: Fired) -> bool {
         let changes = timeline.last.changes_of(&watch.path);
-        let missed_creation = |older: &Watch| {
+        let missed_change = |older: &Watch| {
             let first = changes.iter().find(|zxid| **zxid > older.set_at);
-            older.kind == Kind::Missing
-                && older.path == watch.path
+            older.path == watch.path
                 && older.fired.is_some_and(|other| other.order == fired.order)
                 && first.is_some_and(|zxid| timeline.is_hidden(&watch.path, *zxid))
         };
-        fired.zxid.is_none() && self.watches.values().any(missed_creation)
+        fired.zxid.is_none() && self.watches.values().any(missed_change)
     }
 
     /// The position and zxid of the first result between two positions that showed `change`.

@@ -10,6 +10,7 @@ use sim_script::fault::{Crash, CrashKind};
 use sim_script::names::server_name;
 use sim_script::settings::Settings;
 use sim_trace::trace::{Kind, Recorder};
+use std::collections::BTreeMap;
 
 impl Host {
     pub(super) fn server_settings(&self, settings: &Settings) -> replica::Settings {
@@ -53,6 +54,7 @@ impl Host {
             .on_configured(self.index, observation::limits(&server), self.clock);
         let has_mixed_directories = self.has_mixed_directories();
         let failed_reads = self.disk.failed_reads();
+        let misdirected_reads = self.misdirected_reads();
         let disk = &mut self.disk;
         self.last_verdict = now;
         self.accepted_peers = 0;
@@ -96,11 +98,12 @@ impl Host {
                     .excused("because the disk fails, is foreign, lacks files for a while, or is damaged beyond the budget");
                 return Ok(self.refuse(error.to_string(), cx));
             }
-            // The files include what is behind an unreadable sector.
+            // The files include what is behind a sector that was unreadable or misread.
             Err(error)
                 if crate::advice::says_to_list_members(&error.to_string())
                     && self.config_omits_other_voters()
                     && (self.disk.is_unreadable()
+                        || self.misdirected_reads() > misdirected_reads
                         || !cx
                             .oracles
                             .names_another_voter(self.index, &self.disk.files())) =>
@@ -149,6 +152,12 @@ impl Host {
             step = self.handle(Input::BatchEnd, cx)?;
         }
         self.schedule_next_step(step, cx)
+    }
+
+    fn misdirected_reads(&self) -> u64 {
+        let mut counts = BTreeMap::new();
+        self.disk.counters().add_to(&mut counts);
+        counts.get("misdirected read").copied().unwrap_or(0)
     }
 
     pub(crate) fn refuse(&mut self, message: String, cx: &mut Context<'_>) -> Step {

@@ -51,6 +51,11 @@ impl Slowness {
         self.round_trip
     }
 
+    /// How long a server may take to set its damaged files aside (`docs/guarantees.md`).
+    pub(super) fn set_aside_time(self) -> Micros {
+        15 * self.sync
+    }
+
     /// The longest that a learner's write can take. It goes to the leader and back, a proposal and
     /// its acknowledgement do the same behind a burst, and a sync may be running when it arrives.
     pub(super) fn commit_time(self) -> Micros {

@@ -319,7 +319,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
     Availability {
         QuorumServes Q1 Liveness "quorum serves"
             "every server that runs and is connected leads or follows within 10 `syncLimit`, and a voter that serves has a vote within 4 more"
-            "eight times per tick, counted from its start, or from the crash or isolation of the leader that it follows or is joining";
+            "eight times per tick, counted from its start, or from the crash or isolation of the leader that it follows or is joining; a server that has lost data gets 15 fsyncs more";
         LeaderKept Q2 Liveness "leader kept"
             "a sound leader keeps its epoch and its sound learners"
             "as Q1";
