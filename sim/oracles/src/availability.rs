@@ -326,7 +326,7 @@ impl Availability {
             }
             Rule::QuorumServes.checked();
             let waited = now - record.waiting_since;
-            let is_damaged = record.unfit_at > record.waiting_since;
+            let is_damaged = record.is_recovering && record.unfit_at > record.waiting_since;
             let repair = u64::from(is_damaged) * self.slowness.set_aside_time();
             if waited > ELECTION_LIMITS * sync_timeout + repair {
                 let what = format!("has had no leader for {} ms", waited / 1_000);

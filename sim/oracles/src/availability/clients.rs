@@ -91,6 +91,8 @@ impl Availability {
             .is_some_and(|until| now <= until + state.timeout);
         let excuse = if state.timeout < round_trip * if is_early { 10 } else { 3 } {
             Some("because the timeout is too short for the round trip")
+        } else if state.timeout < 3 * self.slowness.record_time() {
+            Some("because one record blocks a link for a third of the timeout")
         } else {
             // Seeds also freeze such a client, but shrinking may remove that fault.
             (is_stalled && !state.is_frozen).then_some("because the client reads no replies")

@@ -51,6 +51,13 @@ impl Slowness {
         self.round_trip
     }
 
+    /// How long one large record blocks the slowest link. A lease's confirmation waits behind it.
+    pub(super) fn record_time(self) -> Micros {
+        let bytes = self.burst_bytes.min(LoadKind::VALUE_BYTES as u64);
+        self.link_rate
+            .map_or(0, |rate| bytes * SECOND / rate.max(1))
+    }
+
     /// How long a server may take to set its damaged files aside (`docs/guarantees.md`).
     pub(super) fn set_aside_time(self) -> Micros {
         15 * self.sync
