@@ -37,12 +37,17 @@ const RETURN_LIMITS: u64 = 6;
 /// that is under way, the witness and the offer, and one to spare.
 const READMISSION_LIMITS: u64 = 4;
 
+/// The fsyncs in a row with which a server sets its damaged files aside (`docs/guarantees.md`).
+const SET_ASIDE_SYNCS: u64 = 15;
+
 /// A connection attempt that began during a partition can hang for so long.
 pub const DIAL_TIMEOUT: Micros = 5 * SECOND;
 
 #[derive(Clone)]
 pub struct Availability {
     slowness: Slowness,
+    /// When each throttle between servers ends, and its bytes per second.
+    throttles: Vec<(Micros, u64)>,
     servers: Vec<ServerRecord>,
     clients: Vec<ClientRecord>,
 }
@@ -53,6 +58,10 @@ struct ServerRecord {
     partitioned_until: Option<Micros>,
     /// Whether it has not served since a fault stopped it.
     is_recovering: bool,
+    /// Whether the last such fault left it no files.
+    is_wiped: bool,
+    /// The slowest fsync that a fault has given its disk.
+    sync: Micros,
     /// When it last ran.
     up_at: Micros,
     /// When it was last down, or lacked some of its data.
@@ -102,6 +111,7 @@ impl Availability {
     pub fn new(settings: &Settings) -> Self {
         Availability {
             slowness: Slowness::default(),
+            throttles: Vec::new(),
             servers: vec![ServerRecord::default(); settings.servers],
             clients: vec![ClientRecord::default(); settings.clients],
         }
@@ -132,9 +142,14 @@ impl Availability {
         } else if let Fault::PauseClient { client, duration } = *fault {
             let stalled_until = &mut self.clients[client].stalled_until;
             stalled_until.take_if(|until| *until <= now + duration);
+        } else if let Fault::ThrottleLinks { rate, duration, .. } = *fault {
+            self.throttles.push((now + duration, rate));
+        } else if let Fault::SlowSyncs { server, time, .. } = *fault {
+            self.servers[server].sync = self.servers[server].sync.max(time);
         } else if fault.crash().is_some() {
             for server in fault.servers() {
                 self.servers[server].is_recovering = true;
+                self.servers[server].is_wiped = matches!(fault, Fault::Wipe { .. });
             }
         }
     }
@@ -326,8 +341,9 @@ impl Availability {
             }
             Rule::QuorumServes.checked();
             let waited = now - record.waiting_since;
-            let is_damaged = record.is_recovering && record.unfit_at > record.waiting_since;
-            let repair = u64::from(is_damaged) * self.slowness.set_aside_time();
+            let is_damaged =
+                record.is_recovering && !record.is_wiped && record.unfit_at > record.waiting_since;
+            let repair = u64::from(is_damaged) * SET_ASIDE_SYNCS * record.sync;
             if waited > ELECTION_LIMITS * sync_timeout + repair {
                 let what = format!("has had no leader for {} ms", waited / 1_000);
                 return Err(Rule::QuorumServes.violated_by(server, &what));

@@ -420,6 +420,7 @@ impl Watches {
         let missed_change = |older: &Watch| {
             let first = changes.iter().find(|zxid| **zxid > older.set_at);
             older.path == watch.path
+                && older.set_at < watch.set_at
                 && older.fired.is_some_and(|other| other.order == fired.order)
                 && first.is_some_and(|zxid| timeline.is_hidden(&watch.path, *zxid))
         };

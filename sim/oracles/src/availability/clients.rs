@@ -91,8 +91,6 @@ impl Availability {
             .is_some_and(|until| now <= until + state.timeout);
         let excuse = if state.timeout < round_trip * if is_early { 10 } else { 3 } {
             Some("because the timeout is too short for the round trip")
-        } else if state.timeout < 3 * self.slowness.record_time() {
-            Some("because one record blocks a link for a third of the timeout")
         } else {
             // Seeds also freeze such a client, but shrinking may remove that fault.
             (is_stalled && !state.is_frozen).then_some("because the client reads no replies")
@@ -108,12 +106,22 @@ impl Availability {
             };
             return Ok(());
         }
+        // A lease's confirmation waits behind the record that is being sent (`docs/guarantees.md`).
+        let is_blocked = self.throttles.iter().any(|&(until, rate)| {
+            now <= until + state.timeout && state.timeout < 3 * self.slowness.record_time(rate)
+        });
+        if is_blocked {
+            record.kept_session = None;
+        }
         for &(time, server, incident) in &state.incidents {
             let server = (&self.servers[server], settings.timing(server));
             if incident == Incident::RefusedForMemory {
                 check_refusal(settings, &self.servers, time, data_bytes).map_err(blame)?;
             } else if server.0.down_at >= Some(connected_after) {
                 Rule::LiveClientKept.excused("because the connection is older than its server");
+            } else if is_blocked {
+                Rule::LiveClientKept
+                    .excused("because one record blocks a link for a third of the timeout");
             } else if server.0.owes_at(time) {
                 let what = match incident == Incident::ClosedByServer {
                     true => "was disconnected",

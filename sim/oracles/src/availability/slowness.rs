@@ -51,16 +51,9 @@ impl Slowness {
         self.round_trip
     }
 
-    /// How long one large record blocks the slowest link. A lease's confirmation waits behind it.
-    pub(super) fn record_time(self) -> Micros {
-        let bytes = self.burst_bytes.min(LoadKind::VALUE_BYTES as u64);
-        self.link_rate
-            .map_or(0, |rate| bytes * SECOND / rate.max(1))
-    }
-
-    /// How long a server may take to set its damaged files aside (`docs/guarantees.md`).
-    pub(super) fn set_aside_time(self) -> Micros {
-        15 * self.sync
+    /// How long one large record blocks a link of `rate` bytes per second.
+    pub(super) fn record_time(self, rate: u64) -> Micros {
+        self.burst_bytes.min(LoadKind::VALUE_BYTES as u64) * SECOND / rate.max(1)
     }
 
     /// The longest that a learner's write can take. It goes to the leader and back, a proposal and

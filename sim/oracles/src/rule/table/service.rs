@@ -124,7 +124,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "every expiry, against the confirmed requests to any server, under any leader";
         SilentSession E4 History "silent session"
             "a silent session expires within 1.75 ticks of its timeout, and 2T/3 later if it has unanswered requests"
-            "while all serving servers have an idle moment in every tick; local sessions by their connections";
+            "while all serving servers have an idle moment in every tick, counted again from a tick after a server is removed; local sessions by their connections";
         LocalSession E5 History "local session"
             "a local session stays on its server"
             "every session";
@@ -319,7 +319,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
     Availability {
         QuorumServes Q1 Liveness "quorum serves"
             "every server that runs and is connected leads or follows within 10 `syncLimit`, and a voter that serves has a vote within 4 more"
-            "eight times per tick, counted from its start, or from the crash or isolation of the leader that it follows or is joining; a server that has lost data gets 15 fsyncs more";
+            "eight times per tick, counted from its start, or from the crash or isolation of the leader that it follows or is joining; a server that starts with damaged files gets 15 of its own fsyncs more";
         LeaderKept Q2 Liveness "leader kept"
             "a sound leader keeps its epoch and its sound learners"
             "as Q1";
@@ -328,7 +328,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "as Q1: every client that reads its replies at once";
         LiveClientKept Q4 Liveness "live client kept"
             "a client that pings, and reads the replies, keeps its connection and its session"
-            "as Q1";
+            "as Q1; not while one record takes more than T/3 to cross a link, nor for T afterwards";
         ClientAdmitted Q5 Liveness "client admitted"
             "a client resumes its session, or gets a new one, within T and 3 `syncLimit`"
             "as Q1; a new session only if a commit takes at most 2T/3";
@@ -360,7 +360,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "every step: `/zookeeper/config`";
         VotersHaveMet M6 Safety "voters have met"
             "the cutover is not requested while a firewall separates two new voters"
-            "every request";
+            "every request, except in the first ten seconds, while the first check has yet to time out";
     }
     Recipes {
         MutualExclusion R1 Safety "mutual exclusion"
