@@ -67,6 +67,12 @@ impl Clients {
     /// The global sessions that were active since the last call.
     pub(crate) fn take_touched(&mut self, now: Instant) -> Vec<SessionId> {
         self.next_touch_report = now + self.config.tick / 2;
+        zk_types::mutant!(
+            "open-connection-counts-as-activity",
+            for session in self.connections.iter().filter_map(|it| it.session()) {
+                self.touches.touch(session);
+            }
+        );
         self.touches.take()
     }
 
