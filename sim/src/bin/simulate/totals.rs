@@ -76,7 +76,9 @@ impl Totals {
 
     pub(crate) fn faults_text(&self) -> String {
         if self.faults.is_empty() {
-            return "No faults were injected.\n".to_owned();
+            // The profiles `degraded` and `crowd` plan their faults in advance, and count none.
+            return "No random faults were injected; --trace FILE shows any planned ones.\n"
+                .to_owned();
         }
         let named_max = if self.runs == 1 {
             usize::MAX
