@@ -4,8 +4,8 @@
 mod support;
 
 use peak_alloc::PeakAlloc;
-use replica::Settings;
 use replica::io::Input;
+use replica::{Settings, StoredState};
 use std::ops::RangeInclusive;
 use support::*;
 use zk_proto::Request;
@@ -93,6 +93,25 @@ fn create_with_own_acl(path: &str) -> Request<'_> {
     request
 }
 
+/// A start that loaded the tree twice could exceed the memory limit.
+fn check_that_looking_for_a_member_list_builds_no_tree() {
+    let mut settings = Settings::from(config());
+    settings.config.snapshot_txns = 100;
+    let me = settings.config.me;
+    let mut server = Standalone::start_on(MemoryDisk::default(), settings);
+    let mut client = server.connect();
+    for number in 0..COUNT {
+        server.assert_ok(&mut client, &create(&format!("/{number}"), &[7; 2_000], 0));
+    }
+    let (counted, _) = measure(&mut server);
+    let before = ALLOCATOR.current_usage();
+    ALLOCATOR.reset_peak_usage();
+    let allows = StoredState::allows_sole_voter_file(&mut server.disk, me);
+    assert_eq!(allows, Ok(false));
+    let peak = (ALLOCATOR.peak_usage() - before) as f64;
+    assert!(peak < counted / 2.0, "{peak} bytes for a tree of {counted}");
+}
+
 #[test]
 fn counted_memory_is_close_to_allocated_memory_and_both_return() {
     for (name, data, suffix) in [
@@ -149,4 +168,5 @@ fn counted_memory_is_close_to_allocated_memory_and_both_return() {
         },
         |_, _, _| (),
     );
+    check_that_looking_for_a_member_list_builds_no_tree();
 }

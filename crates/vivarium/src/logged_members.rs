@@ -30,10 +30,8 @@ pub(crate) fn allows_sole_voter_file(
         opened => opened,
     };
     let mut disk = FileDisk::new(directories?);
-    StoredState::allows_sole_voter_file(&mut disk, config.replica.me, rand::random()).map_err(
-        |error| {
-            let error = error.with_paths(&|file| disk.display(file));
-            SpawnError::from(StartError::Recovery(error)).into()
-        },
-    )
+    StoredState::allows_sole_voter_file(&mut disk, config.replica.me).map_err(|error| {
+        let error = error.with_paths(&|file| disk.display(file));
+        SpawnError::from(StartError::Recovery(error)).into()
+    })
 }

@@ -1,12 +1,10 @@
 //! Tells before a start whether the data or only the config file lists the members.
 
 use super::StoredState;
-use super::replicated::StateLoader;
-use wal::{Disk, RecoveryError, Wal};
+use super::replicated::Head;
+use wal::{Disk, RecoveryError, Refused, SnapshotSink, Wal};
 use zab_core::ConfigRecord;
-use zab_node::store::Loader;
-use zk_types::{Membership, RecordBody, ServerId};
-use znode_tree::TreeConfig;
+use zk_types::{Membership, RecordBody, ServerId, SnapshotMeta};
 
 impl StoredState {
     /// Whether server `me` can safely start from a config file that lists it as the only voter,
@@ -19,10 +17,9 @@ impl StoredState {
     pub fn allows_sole_voter_file<D: Disk>(
         disk: &mut D,
         me: ServerId,
-        hash_key: [u64; 2],
     ) -> Result<bool, RecoveryError<D::Error>> {
-        let mut loader = StateLoader::new(TreeConfig::new(hash_key));
-        let preview = match Wal::preview(disk, me, &mut loader) {
+        let mut snapshot = WithoutTree::default();
+        let preview = match Wal::preview(disk, me, &mut snapshot) {
             Ok(Some(preview)) => preview,
             // Another ID need not be a mistake: a standalone server's data may change its ID.
             Ok(None) | Err(RecoveryError::OtherServer { .. }) => return Ok(false),
@@ -32,7 +29,7 @@ impl StoredState {
             RecordBody::Config(body) => Some(ConfigRecord::decode(body)?.members),
             RecordBody::Marker | RecordBody::Txn(_) => None,
         });
-        let newest = in_log.as_ref().or(loader.members());
+        let newest = in_log.as_ref().or(snapshot.0.members.as_ref());
         let votes_alone = |list: &Membership| list.voters().map(|(id, _)| id).eq([me]);
         // In a bootstrap, the file overrides the logged list. If any list were enough:
         // 1. A's log names the voters A, B and C. A is refounded, or runs standalone.
@@ -42,5 +39,28 @@ impl StoredState {
             return Ok(true);
         }
         preview.damage.map_or(Ok(false), Err)
+    }
+}
+
+/// Skips a snapshot's tree. The allocator would still hold its pages when the start builds the tree
+/// again, so a server near its memory limit would need twice that memory.
+#[derive(Default)]
+struct WithoutTree(Head);
+
+impl SnapshotSink for WithoutTree {
+    fn begin(&mut self, _: &SnapshotMeta) {
+        self.discard();
+    }
+
+    fn body(&mut self, bytes: &[u8]) -> Result<(), Refused> {
+        self.0.push(bytes, |_| Ok(()))
+    }
+
+    fn end(&mut self) -> Result<(), Refused> {
+        Ok(())
+    }
+
+    fn discard(&mut self) {
+        self.0 = Head::default();
     }
 }

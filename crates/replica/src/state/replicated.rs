@@ -139,11 +139,17 @@ pub(super) struct StateLoader {
 #[derive(Clone)]
 struct Loading {
     applied: Zxid,
-    /// Buffers the session table until it is complete.
-    head: Vec<u8>,
-    sessions: Option<Sessions>,
-    members: Option<Membership>,
+    head: Head,
     tree: Loader,
+}
+
+/// Reads the part of a snapshot's body that precedes the tree.
+#[derive(Clone, Default)]
+pub(super) struct Head {
+    /// Holds the session table until it is complete.
+    buffer: Vec<u8>,
+    sessions: Option<Sessions>,
+    pub(super) members: Option<Membership>,
 }
 
 /// Opens or closes the session of a transaction that was applied.
@@ -197,23 +203,23 @@ impl SnapshotSink for StateLoader {
         self.state = None;
         self.loading = Some(Loading {
             applied: meta.zxid,
-            head: Vec::new(),
-            sessions: None,
-            members: None,
+            head: Head::default(),
             tree: Loader::new(self.config.clone()),
         });
     }
 
     fn body(&mut self, bytes: &[u8]) -> Result<(), Refused> {
-        self.loading
-            .as_mut()
-            .expect("a body follows its beginning")
-            .push(bytes)
+        let Loading { head, tree, .. } =
+            self.loading.as_mut().expect("a body follows its beginning");
+        head.push(bytes, |rest| {
+            tree.push(rest).map_err(|error| refused(&error.to_string()))
+        })
     }
 
     fn end(&mut self) -> Result<(), Refused> {
         let loading = self.loading.take().expect("an end follows its beginning");
         let sessions = loading
+            .head
             .sessions
             .ok_or_else(|| refused("the session table is cut short"))?;
         self.state = Some(Replicated {
@@ -222,7 +228,7 @@ impl SnapshotSink for StateLoader {
                 .finish()
                 .map_err(|error| refused(&error.to_string()))?,
             sessions,
-            members: loading.members,
+            members: loading.head.members,
             applied: loading.applied,
             history: WatchHistory::new(loading.applied),
         });
@@ -235,16 +241,18 @@ impl SnapshotSink for StateLoader {
     }
 }
 
-impl Loading {
-    fn push(&mut self, bytes: &[u8]) -> Result<(), Refused> {
+impl Head {
+    /// Reads the next bytes of the body, and passes those of the tree to `on_tree`.
+    pub(super) fn push(
+        &mut self,
+        bytes: &[u8],
+        on_tree: impl FnOnce(&[u8]) -> Result<(), Refused>,
+    ) -> Result<(), Refused> {
         if self.sessions.is_some() {
-            return self
-                .tree
-                .push(bytes)
-                .map_err(|error| refused(&error.to_string()));
+            return on_tree(bytes);
         }
-        self.head.extend_from_slice(bytes);
-        let Some((length, rest)) = self.head.split_first_chunk::<4>() else {
+        self.buffer.extend_from_slice(bytes);
+        let Some((length, rest)) = self.buffer.split_first_chunk::<4>() else {
             return Ok(());
         };
         let length = usize::try_from(u32::from_be_bytes(*length))
@@ -263,10 +271,8 @@ impl Loading {
             self.members = Some(members);
         }
         self.sessions = Some(Sessions::from_entries(table.sessions));
-        self.tree
-            .push(rest)
-            .map_err(|error| refused(&error.to_string()))?;
-        self.head = Vec::new();
+        on_tree(rest)?;
+        self.buffer = Vec::new();
         Ok(())
     }
 }
