@@ -19,11 +19,13 @@ pub(crate) struct Revoked(BTreeMap<Vec<u8>, BTreeSet<Vec<u8>>>);
 impl Revoked {
     /// Parses a file with one or more lists, either all as PEM or all as DER.
     pub(crate) fn parse(file: Vec<u8>) -> Result<Revoked, &'static str> {
-        // Without its zero bytes, a PEM label looks the same in UTF-16 as in UTF-8.
-        let labels = count_labels(&Vec::from_iter(file.iter().copied().filter(|it| *it != 0)));
+        // Without its zero bytes, ASCII looks the same in UTF-16 as in UTF-8. PowerShell also turns
+        // DER into UTF-16 when it joins files.
+        let narrow = Vec::from_iter(file.iter().copied().filter(|it| *it != 0));
+        let labels = count_labels(&narrow);
         // The PEM reader skips all but its blocks. It would drop a list in any other form, and the
         // certificates on that list would be accepted.
-        if labels > 0 && has_der(&file) {
+        if labels > 0 && has_der(&narrow) {
             return Err("it mixes DER and PEM; convert each DER list with \
                         `openssl crl -inform DER -in LIST`, and join the results");
         }

@@ -39,6 +39,18 @@ fn a_file_of_revocation_lists_counts_in_full_or_is_refused() {
 }
 
 #[test]
+fn a_der_list_is_noticed_after_powershell_has_joined_it_to_a_pem_list() {
+    let pki = Pki::new();
+    let mut options = pki.options("server.pem", &pki.issue(leaf("localhost", 2)));
+    let pem = pki.root.revoke_as_pem(&[3]);
+    let joined = [pem.as_bytes(), pki.root.revoke(&[4]).der()].concat();
+    let utf16 = joined.into_iter().flat_map(|byte| [byte, 0]);
+    let file = Vec::from_iter([0xff, 0xfe].into_iter().chain(utf16));
+    options.revocation_lists = Some(pki.write("lists", file));
+    assert_refused(Acceptor::new(&options), "mixes DER and PEM");
+}
+
+#[test]
 fn an_unusual_subject_does_not_escape_name_constraints() {
     let pki = Pki::new();
     let options = pki.options("server.pem", &pki.issue(leaf("localhost", 2)));
