@@ -26,12 +26,13 @@ groups:
           summary: "{{ $labels.instance }} runs and does not serve clients; its log says why"
       - alert: VivariumEnsembleDown
         # Pods that are pending or deleted are not targets, so the servers of the last hour count too.
+        # A target with the label app="vivarium" that is up may be a sidecar. If it is a server, it has `vivarium_serving`.
         expr: >-
           sum by (job, namespace) (
             vivarium_serving
-            or 0 * (up{job="vivarium"} or up{app="vivarium"} or last_over_time(vivarium_serving[1h]))
+            or 0 * (up{job="vivarium"} or up{app="vivarium"} == 0 or last_over_time(vivarium_serving[1h]))
           ) == 0
-          or absent(up{job="vivarium"}) unless on () (up{app="vivarium"} or last_over_time(vivarium_serving[1h]))
+          or absent(up{job="vivarium"}) unless on () (up{app="vivarium"} == 0 or last_over_time(vivarium_serving[1h]))
         for: 30s
         labels: { severity: critical }
         annotations:

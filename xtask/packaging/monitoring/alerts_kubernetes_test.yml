@@ -136,3 +136,26 @@ tests:
       - expr: count by (alertname, namespace) (ALERTS{alertstate="firing"})
         eval_time: 160m
         exp_samples: []
+
+  - name: a sidecar with the pods' label is no ensemble
+    interval: 1m
+    input_series:
+      - { series: 'up{job="pods", app="vivarium", namespace="live", instance="a"}', values: "1x20" }
+      - { series: 'vivarium_serving{job="pods", app="vivarium", namespace="live", instance="a"}', values: "1x20" }
+      - { series: 'up{job="sidecars", app="vivarium", namespace="live", instance="b"}', values: "1x20" }
+    promql_expr_test:
+      - expr: count by (alertname, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples: []
+
+  - name: such a sidecar does not hide that no server is left
+    interval: 1m
+    input_series:
+      - { series: 'up{job="pods", app="vivarium", namespace="live", instance="a"}', values: "1x5 stale" }
+      - { series: 'vivarium_serving{job="pods", app="vivarium", namespace="live", instance="a"}', values: "1x5 stale" }
+      - { series: 'up{job="sidecars", app="vivarium", namespace="live", instance="b"}', values: "1x200" }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 180m
+        exp_samples:
+          - { labels: '{alertname="VivariumEnsembleDown", job="vivarium"}', value: 1 }
