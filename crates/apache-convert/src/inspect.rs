@@ -116,6 +116,11 @@ fn print_file(path: &Path, out: &mut Printer<'_>, log: Log) -> PrintResult {
             Err(why) => Ok(Err(why.to_string())),
         },
         Some(b"VIVS") => print_vivarium_snapshot(&contents, out),
+        Some(_) if contents.iter().all(|byte| *byte == 0) => Ok(Err(
+            "this file has only zeros; that is normal for a server's newest log segment, and damage \
+             in any other file; inspect a segment beside its `manifest` to tell which"
+                .to_owned(),
+        )),
         Some(_) | None => Ok(Err(
             "this is neither a log nor a snapshot, of Apache ZooKeeper or of vivarium".to_owned(),
         )),

@@ -174,7 +174,8 @@ fn inspect_shows_values_on_request_and_tells_an_unused_segment_from_a_damaged_on
     let without_header = [&[0; 64], &recycled[64..]].concat();
     let lone_copy = home.path().join(format!("log.{:016x}", 99));
     fs::write(&lone_copy, [0; 4_096]).unwrap();
-    assert_eq!(run(&["inspect", &text(&lone_copy)]).0, Some(10));
+    let (code, _, error) = run(&["inspect", &text(&lone_copy)]);
+    assert_eq!((code, error.contains("only zeros")), (Some(10), true));
     fs::write(home.path().join("manifest"), "").unwrap();
     for (generation, bytes, is_unused) in [
         (99, vec![0; 4_096], true),

@@ -84,9 +84,8 @@ pub(super) const WITHOUT_EFFECT: &[KeyGroup] = &[
         ],
         origin: Origin::Property,
         class: Class::Missing {
-            instead: "one certificate is used in both directions; if it has an extended key usage, it needs \
-             serverAuth \
-                 and clientAuth",
+            instead: "one certificate and one trust store are used in both directions; if the certificate \
+                 has an extended key usage, it needs serverAuth and clientAuth",
             off: &[""],
         },
     },
