@@ -22,6 +22,7 @@ mod migrate;
 // The scripts start Linux packages and images.
 #[cfg(target_os = "linux")]
 mod packaging;
+mod profile;
 mod recording;
 mod refusals;
 mod released_paths;

@@ -9,8 +9,9 @@ use crate::support::model::{State, member, txn};
 use wal::{Directory, File, Finding, Recovered};
 use zk_types::{Epoch, RecordBody, Standing};
 
-/// Unoptimised tests try every third byte.
-const STRIDE: usize = if cfg!(debug_assertions) { 3 } else { 1 };
+/// A build with the expensive assertions is slow, and tries every third byte.
+/// `cargo test --release` tries them all.
+const STRIDE: usize = if zk_types::EXPENSIVE_ASSERTIONS { 3 } else { 1 };
 
 /// A fully durable log of several segments. The last batch is one record.
 fn durable_log(snapshots: usize) -> Harness {

@@ -165,6 +165,17 @@ fn a_wrong_chain_is_refused_at_every_place_in_a_batch() {
 }
 
 #[test]
+fn the_expensive_assertions_check_a_verified_chain_again() {
+    let (mut wal, _) = reopen(&mut MemoryDisk::default(), Repair::Nobody);
+    let record = |previous, zxid| Record::new(previous, zxid, Zxid::ZERO, txn(1, 1));
+    let first = record(Chain::default(), z(1, 0));
+    wal.try_append_verified(Ticket(0), first).unwrap();
+    let append = move || wal.try_append_verified(Ticket(0), record(Chain(7), z(1, 1)));
+    let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(append));
+    assert_eq!(outcome.is_err(), zk_types::EXPENSIVE_ASSERTIONS);
+}
+
+#[test]
 fn a_promise_that_was_never_written_is_a_loss_only_with_peers() {
     let mut disk = MemoryDisk::default();
     let mut chain = Chain::default();

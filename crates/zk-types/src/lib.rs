@@ -34,7 +34,7 @@ pub use acl::{Acl, Identity, Perms};
 pub use bytes::{Bytes, NullableBytes};
 pub use error_code::ErrorCode;
 pub use ids::{Epoch, ServerId, SessionId, Zxid};
-pub use invariants::Violated;
+pub use invariants::{EXPENSIVE_ASSERTIONS, Violated};
 pub use keeper::{KeeperOp, KeeperTxn};
 pub use member::{
     ClientAddress, Member, MemberAddress, PeerRole, ServerLineError, is_wildcard_host,

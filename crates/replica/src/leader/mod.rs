@@ -341,16 +341,11 @@ impl Leader {
         }
         term.proposed_bytes -= cost(payload);
         let proposed = term.proposed.pop_front()?;
-        debug_assert_eq!(
-            envelope::encode(
-                proposed.origin,
-                &proposed.header,
-                &proposed.txn,
-                &mut Vec::new()
-            ),
-            *payload,
-            "the record matches the proposal"
-        );
+        if zk_types::EXPENSIVE_ASSERTIONS {
+            let (origin, header, txn) = (proposed.origin, &proposed.header, &proposed.txn);
+            let encoded = envelope::encode(origin, header, txn, &mut Vec::new());
+            assert_eq!(encoded, *payload, "the record matches the proposal");
+        }
         let micros = now.micros_since(proposed.at);
         self.counts.latency.record(micros / 1_000);
         self.counts.proposal_times.record(micros);

@@ -215,7 +215,9 @@ impl Wal {
         let bytes_max = self.config.batch_bytes_max;
         match self.queue.back_mut() {
             Some(Work::Append(batch)) if batch.bytes + bytes <= bytes_max => {
-                debug_assert!(record.continues(chain), "the chain was verified");
+                if zk_types::EXPENSIVE_ASSERTIONS {
+                    assert!(record.continues(chain), "the chain was verified");
+                }
                 batch.push(ticket, record);
             }
             Some(

@@ -22,7 +22,9 @@ pub(crate) fn check(zab: &Zab) {
     if let Some(learners) = zab.role.learners() {
         assert!(learner_progress_is_consistent(zab, learners));
         // Quadratic, and a leader can have hundreds of observers.
-        debug_assert!(one_server_has_one_link(learners));
+        if zk_types::EXPENSIVE_ASSERTIONS {
+            assert!(one_server_has_one_link(learners));
+        }
     }
 }
 
