@@ -63,6 +63,9 @@ jobs:
       fail-fast: false
       matrix:
         include:
+          # The configuration that we ship: no mutants, and no compiler wrapper.
+          - name: plain-cargo-test
+            run: cargo test --locked --workspace --no-fail-fast
           - name: properties
             run: "PROPTEST_CASES=1000 cargo --locked xtask test -p vivarium-sim --only consistency::"
           # Each mutant has its turn every two weeks.
