@@ -36,7 +36,7 @@ enum Command {
     Interop(interop::Options),
     /// Benchmark Vivarium against Apache ZooKeeper, etcd and Raft libraries.
     Bench(bench::Options),
-    /// Build the server with profile-guided optimisation. Takes about five minutes, and needs
+    /// Build the server with profile-guided optimisation. Compiles it twice, and needs
     /// `rustup component add llvm-tools`.
     Dist,
     /// Enable each deliberate bug in turn, and search for a seed that detects it.
