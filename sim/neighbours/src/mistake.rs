@@ -144,16 +144,11 @@ impl Mistake {
     ) -> Result<(), Violation> {
         if let Stage::Cloned { original } = self.stage {
             let originals = site.machines.group_of(original);
+            let supporters = site.servers[serving].supporters(&mut site.machines);
             for &clone in &self.involved {
                 let original = originals.start + site.machines.position(clone);
-                let has_promised = |server: usize| {
-                    site.servers[server].has_promised_epoch_of(&site.servers[serving])
-                };
-                // A leader serves before the followers that it has counted do. If the original has
-                // promised the epoch too, the clone may have promised it to another leader while
-                // the original was down.
-                let was_counted =
-                    originals.contains(&serving) && has_promised(clone) && !has_promised(original);
+                // A leader serves before the followers that it has counted do.
+                let was_counted = originals.contains(&serving) && supporters.contains(&clone);
                 if clone != serving && !was_counted {
                     continue;
                 }

@@ -17,7 +17,7 @@ use sim_script::settings::deployment::Layout;
 use sim_trace::trace::Kind;
 use std::net::Ipv4Addr;
 use zab_core::io::Note;
-use zab_core::{LinkId, Role};
+use zab_core::{LearnerState, LinkId, Role};
 use zk_types::Membership;
 
 #[derive(Default)]
@@ -74,13 +74,18 @@ impl Server {
         known.is_some_and(|(members, pending)| members.version() != 0 || pending.is_some())
     }
 
-    pub(crate) fn has_promised_epoch_of(&self, leader: &Server) -> bool {
-        self.replica.as_ref().is_some_and(|replica| {
-            leader.role()
-                == Some(Role::Leading {
-                    epoch: replica.summary().accepted,
-                })
-        })
+    /// The machines that have promised this leader its epoch. Neither a server's id nor the epoch
+    /// can tell a clone from its original, so this follows the connections.
+    pub(crate) fn supporters(&self, machines: &mut Machines) -> Vec<usize> {
+        let learners = self.replica.iter().flat_map(|it| it.summary().learners);
+        let promised = learners.filter(|it| it.state >= LearnerState::Positioned);
+        let dialler = |link: LinkId| {
+            // The protocol knows an accepted link by its socket's number with the top bit set.
+            let socket = SocketId::Peer(link.0 & !(1 << 63));
+            let (conn, _) = machines.env.end(self.machine, socket)?;
+            Some(machines.env.network().ends(conn)?.0)
+        };
+        promised.map(|it| it.link).filter_map(dialler).collect()
     }
 
     /// Writes the address of `machine` into the config file, in the line at `position`.
