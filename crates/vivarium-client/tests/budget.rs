@@ -1,6 +1,6 @@
 //! Futures and streams beside work that uses up tokio's cooperative budget.
 
-use crate::{connect, connect_with_short_timeout};
+use crate::{connect, connect_with_short_timeout, server_for_short_sessions};
 use futures::future::{self, Either, try_join_all};
 use futures::{FutureExt, StreamExt};
 use std::pin::pin;
@@ -119,7 +119,7 @@ async fn recipes_complete_beside_busy_work() {
 
 #[tokio::test]
 async fn every_holder_is_told_beside_busy_work() {
-    let mut ensemble = Ensemble::start(1).await.unwrap();
+    let (_directory, mut ensemble) = server_for_short_sessions();
     let client = connect_with_short_timeout(&ensemble).await;
     let guard = Lock::new(&client, "/lock").acquire().await.unwrap();
     let permit = Semaphore::new(&client, "/pool", 1).acquire().await.unwrap();
@@ -137,7 +137,7 @@ async fn every_holder_is_told_beside_busy_work() {
 
 #[test]
 fn a_caller_needs_no_timers() {
-    let mut ensemble = Ensemble::start_blocking(1).unwrap();
+    let (_directory, mut ensemble) = server_for_short_sessions();
     let mut settings = ConnectSettings::default();
     settings.session_timeout = Duration::from_secs(2);
     let zk = BlockingClient::open(&ensemble.connect_string(), settings).unwrap();

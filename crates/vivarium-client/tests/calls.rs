@@ -3,7 +3,6 @@
 use crate::connect;
 use auth::{Password, SaslRules};
 use futures::StreamExt;
-use std::time::Duration;
 use vivarium_client::recipes::{Barrier, KeptNode, Lock};
 use vivarium_client::{
     Acl, Auth, BlockingClient, Client, ConnectSettings, ConnectionState, CreateMode, End,
@@ -203,8 +202,7 @@ async fn sasl_accepts_the_right_password_and_rejects_a_wrong_one() {
 #[test]
 fn a_blocking_client_needs_no_runtime() {
     let ensemble = Ensemble::start_blocking(1).unwrap();
-    let mut options = ConnectSettings::default();
-    options.session_timeout = Duration::from_millis(200);
+    let options = ConnectSettings::default();
     let zk = BlockingClient::open(&ensemble.connect_string(), options.clone()).unwrap();
     let mode = CreateMode::Ephemeral;
     zk.wait(zk.create("/here", b"", mode, &Acl::open()))

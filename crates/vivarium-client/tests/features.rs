@@ -1,7 +1,7 @@
 //! Tests of the optional Cargo features.
 #![cfg(all(feature = "json", feature = "metrics", feature = "tracing"))]
 
-use crate::{connect, connect_with_short_timeout};
+use crate::{connect, connect_with_short_timeout, server_for_short_sessions};
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
 use std::sync::{Arc, Mutex};
 use tracing::field::{Field, Visit};
@@ -91,7 +91,7 @@ async fn odd_instances_are_read_and_unreadable_ones_hide_nothing() {
 
 #[tokio::test]
 async fn services_are_found_after_the_end_of_the_session() {
-    let mut ensemble = Ensemble::start(1).await.unwrap();
+    let (_directory, mut ensemble) = server_for_short_sessions();
     let client = connect_with_short_timeout(&ensemble).await;
     let services = Discovery::new(&client, "/services");
     let other = Discovery::new(&connect(&ensemble).await, "/services");

@@ -1,6 +1,6 @@
 //! Recipes of several clients, with servers that die.
 
-use crate::{connect, connect_with_short_timeout};
+use crate::{connect, connect_with_short_timeout, server_for_short_sessions};
 use std::time::Duration;
 use tokio::time::Instant;
 use vivarium_client::recipes::{
@@ -99,7 +99,7 @@ async fn a_lock_outlasts_the_death_of_any_server() {
 
 #[tokio::test]
 async fn a_holder_without_servers_knows_that_the_lock_is_uncertain() {
-    let mut ensemble = Ensemble::start(1).await.unwrap();
+    let (_directory, mut ensemble) = server_for_short_sessions();
     let client = connect_with_short_timeout(&ensemble).await;
     let guard = Lock::new(&client, "/lock").acquire().await.unwrap();
     assert!(guard.is_held());
@@ -110,7 +110,7 @@ async fn a_holder_without_servers_knows_that_the_lock_is_uncertain() {
 
 #[tokio::test]
 async fn a_holder_that_only_reads_stays_certain_of_its_lock() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let (_directory, ensemble) = server_for_short_sessions();
     let session_timeout = Duration::from_secs(1);
     let mut options = ConnectSettings::default();
     options.session_timeout = session_timeout;
@@ -129,7 +129,7 @@ async fn a_holder_that_only_reads_stays_certain_of_its_lock() {
 
 #[tokio::test]
 async fn one_sync_renews_all_locks_of_a_session() {
-    let mut ensemble = Ensemble::start(1).await.unwrap();
+    let (_directory, mut ensemble) = server_for_short_sessions();
     let mut options = ConnectSettings::default();
     options.session_timeout = Duration::from_secs(2);
     options.requests_max = 4;
@@ -240,7 +240,7 @@ async fn an_item_that_is_not_acknowledged_goes_to_another_consumer() {
     queue.put(b"third").await.unwrap();
     queue.put_with_priority(b"first", 1).await.unwrap();
 
-    let crashing = connect_with_short_timeout(&ensemble).await;
+    let crashing = connect(&ensemble).await;
     let first = Queue::new(&crashing, "/queue").take().await.unwrap();
     assert_eq!(first.data(), b"first");
     let second = queue.take().await.unwrap();

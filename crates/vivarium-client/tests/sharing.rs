@@ -1,6 +1,6 @@
 //! Semaphores, barriers, counters, transactions and services of several clients.
 
-use crate::{connect, connect_with_short_timeout};
+use crate::{connect, connect_with_short_timeout, server_for_short_sessions};
 use std::time::Duration;
 use vivarium_client::recipes::{
     Barrier, Counter, CounterError, DoubleBarrier, KeptNode, Lease, Semaphore, Transaction,
@@ -145,7 +145,7 @@ async fn a_transaction_is_atomic_and_removes_its_marker() {
 
 #[tokio::test]
 async fn a_kept_node_outlasts_its_session() {
-    let mut ensemble = Ensemble::start(1).await.unwrap();
+    let (_directory, mut ensemble) = server_for_short_sessions();
     let client = connect_with_short_timeout(&ensemble).await;
     let node = KeptNode::create(&client, "/here/me", b"1", &Acl::open()).await;
     let node = node.unwrap();
@@ -168,7 +168,7 @@ async fn a_kept_node_outlasts_its_session() {
 
 #[tokio::test]
 async fn a_kept_node_is_deleted_also_when_all_servers_are_gone() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let (_directory, ensemble) = server_for_short_sessions();
     let client = connect_with_short_timeout(&ensemble).await;
     let node = KeptNode::create(&client, "/here", b"", &Acl::open()).await;
     let node = node.unwrap();
@@ -191,7 +191,7 @@ async fn next_owner(client: &Client, path: &str, before: SessionId) -> SessionId
 
 #[tokio::test]
 async fn kept_nodes_share_a_successor_session_that_inherits_the_credentials() {
-    let mut ensemble = Ensemble::start(1).await.unwrap();
+    let (_directory, mut ensemble) = server_for_short_sessions();
     let client = connect_with_short_timeout(&ensemble).await;
     client.add_auth("digest", b"ann:secret").await;
     // Only an authenticated client can create a node with this ACL.

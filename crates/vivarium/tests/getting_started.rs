@@ -1,7 +1,7 @@
 //! Runs the commands of `docs/getting-started.md`, and compares the output that it quotes.
 
 use crate::support::deadline::{output_of, wait_until};
-use crate::support::{TestDir, free_ports};
+use crate::support::{TestDir, free_ports, without_wait_notices};
 use std::path::Path;
 use std::process::Command;
 use std::{env, thread};
@@ -29,10 +29,7 @@ impl Terminal {
                 .current_dir(self.home.path()),
         );
         let printed = String::from_utf8(output.stdout).unwrap();
-        // Whether `--wait` has to wait depends on timing.
-        let lines = printed.split_inclusive('\n');
-        let lines = lines.filter(|line| !line.starts_with("waiting for a server"));
-        (output.status.success(), lines.collect())
+        (output.status.success(), without_wait_notices(&printed))
     }
 }
 

@@ -6,7 +6,7 @@ mod scripts;
 
 use crate::support::deadline::wait_with_output;
 use crate::support::members::{ensemble, lines};
-use crate::support::{Process, TestDir, shell, shell_ok};
+use crate::support::{Process, TestDir, shell, shell_ok, without_wait_notices};
 use serde_json::Value;
 use std::io::Write;
 use std::process::{Command, Output, Stdio};
@@ -25,7 +25,8 @@ impl Fixture {
     /// A server with more lines in its configuration.
     fn with(more: &str) -> Fixture {
         let home = TestDir::new();
-        let server = Process::serve(&home.standalone(more));
+        let mut server = Process::serve(&home.standalone(more));
+        server.wait_for_log("serves clients");
         Fixture {
             _home: home,
             server,
@@ -72,8 +73,9 @@ fn output(address: &str, arguments: &[&str], input: &[u8]) -> Output {
     let mut stdin = child.stdin.take().unwrap();
     let input = input.to_vec();
     let writer = std::thread::spawn(move || stdin.write_all(&input));
-    let output = wait_with_output(child);
+    let mut output = wait_with_output(child);
     writer.join().unwrap().unwrap();
+    output.stderr = without_wait_notices(&String::from_utf8(output.stderr).unwrap()).into();
     output
 }
 

@@ -234,7 +234,15 @@ pub(crate) fn run(arguments: &[&str]) -> (Option<i32>, String, String) {
 pub(crate) fn shell(servers: &str, command: &[&str]) -> (Option<i32>, String, String) {
     let mut arguments = vec!["shell", "--server", servers];
     arguments.extend(command);
-    run(&arguments)
+    let (code, stdout, stderr) = run(&arguments);
+    (code, stdout, without_wait_notices(&stderr))
+}
+
+/// Removes the lines that the shell prints only when a server is slow to answer.
+pub(crate) fn without_wait_notices(printed: &str) -> String {
+    let lines = printed.split_inclusive('\n');
+    let lines = lines.filter(|line| !line.starts_with("waiting for a server"));
+    lines.collect()
 }
 
 /// Runs a shell command that must succeed, and returns its standard output.
