@@ -187,7 +187,14 @@ impl Order {
     }
 
     fn deliver_outcome(&mut self, outcome: Deferred, view: &mut View<'_>) {
+        let is_held = |conn| {
+            mutant!("held-handshake-answered-twice", return false);
+            self.is_held(conn)
+        };
         match outcome {
+            // The release repeats the handshake. Acting on the earlier verdict too could close the
+            // connection in the same step, and leave the new request without one.
+            Deferred::Expired(conn) | Deferred::Created(conn) if is_held(conn) => {}
             // An earlier write of the connection will be resubmitted, so this one must be decided
             // again after it.
             Deferred::Refusal(tag, refusal)

@@ -41,6 +41,10 @@ impl Order {
         !self.hold.conns.is_empty()
     }
 
+    pub(crate) fn is_held(&self, conn: ConnId) -> bool {
+        self.hold.conns.contains(&conn)
+    }
+
     /// Records where requests are forwarded from now on: the leader or an observer master, or
     /// `None` if this server leads.
     pub(crate) fn set_upstream(&mut self, upstream: Option<ServerId>) {

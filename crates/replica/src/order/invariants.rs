@@ -113,8 +113,4 @@ impl Order {
         }
         awaited
     }
-
-    pub(crate) fn is_held(&self, conn: crate::ConnId) -> bool {
-        self.hold.conns.contains(&conn)
-    }
 }
