@@ -275,6 +275,13 @@ impl Links {
         let sender = reply.hello.sender;
         if sender == to {
             self.note_heard(now, to, heard);
+            // A leader never dials an observer. So only its reply can show that a fork, which this
+            // server stated and was refused for, has since been corrected.
+            let is_from_leader = port == PeerPort::Quorum;
+            zk_types::mutant!("corrected-fork-is-remembered", is_from_leader = false);
+            if is_from_leader {
+                self.note_fork(reply);
+            }
         }
         self.effects.push_back(Effect::Refused { to, port });
         self.disconnect(now, id);
