@@ -67,6 +67,7 @@ impl Ensemble {
         server: usize,
         env: &mut Environment,
     ) -> Result<(), Violation> {
+        self.mistakes.has_real_loss[server] = true;
         if env.settings.beyond && !self.oracles.may_lose(server, &self.hosts)? {
             env.count("beyond the budget");
             self.is_over_budget = true;

@@ -26,6 +26,8 @@ pub(super) struct Mistakes {
     withheld: Vec<Files>,
     /// The commit point before the first of the latest overlapping mistakes.
     committed_before: Option<u64>,
+    /// By server: whether another fault has destroyed data since a mistake last found it intact.
+    pub(super) has_real_loss: Vec<bool>,
 }
 
 impl Mistakes {
@@ -34,6 +36,7 @@ impl Mistakes {
             copies: vec![Files::new(); servers],
             withheld: vec![Files::new(); servers],
             committed_before: None,
+            has_real_loss: vec![false; servers],
         }
     }
 }
@@ -72,8 +75,10 @@ impl Ensemble {
         if is_changing || env.settings.migration.is_some() && self.oracles.epochs() == 0 {
             return Ok(false);
         }
+        let mut curable = self.mistaken();
+        curable.retain(|other| !self.mistakes.has_real_loss[*other]);
         Ok(self.oracles.may_lose(server, &self.hosts)?
-            || self.oracles.lacks_only(&self.mistaken(), &self.hosts)?)
+            || self.oracles.lacks_only(&curable, &self.hosts)?)
     }
 
     fn mistaken(&self) -> Vec<usize> {
@@ -100,7 +105,7 @@ impl Ensemble {
 
     /// Strikes a stopped server.
     pub(crate) fn make_mistake(&mut self, server: usize, harm: Harm) -> Result<(), Violation> {
-        self.oracles.check_disks(&self.hosts)?;
+        self.mistakes.has_real_loss[server] &= self.oracles.lacks_data(server, &self.hosts)?;
         if self.mistaken().is_empty() {
             self.mistakes.committed_before = Some(self.oracles.last_committed());
         }

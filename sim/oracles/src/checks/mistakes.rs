@@ -20,6 +20,11 @@ impl Oracles {
         Ok(matches!(self.durability.possible_rules()[..], [rule] if rule.voters & lost == 0))
     }
 
+    /// Checks all disks, and tells whether this one lacks data.
+    pub fn lacks_data(&mut self, server: usize, hosts: &[impl Server]) -> Result<bool, Violation> {
+        Ok(self.lost_servers(hosts)? & bit(server) != 0)
+    }
+
     /// A stopped server is about to lose sight of some files. Recovery must notice any record that
     /// it then lacks.
     pub fn before_mistake(&mut self, server: usize, touches_promise: bool) {
