@@ -147,6 +147,8 @@ pub(crate) struct Host {
     /// until the operator replaces it.
     reported: Membership,
     pub(crate) has_initialize_file: bool,
+    /// Whether the config file listed other voters when the latest process started.
+    pub(crate) started_with_other_voters: bool,
     replica: Option<Replica>,
     /// The number of the current process, which increases with every start.
     pub(crate) process: u64,
@@ -230,6 +232,7 @@ impl Host {
             files,
             reported: Membership::default(),
             has_initialize_file: index < settings.initialized_servers,
+            started_with_other_voters: false,
             replica: None,
             process: 0,
             disk: SimDisk::with(settings.disk.volume),

@@ -33,13 +33,14 @@ pub(super) fn doubts_address(replica: &Replica, peer: ServerId) -> bool {
 }
 
 impl Ensemble {
-    /// Lists the members in the config file of each running server that asks for that.
+    /// Lists the members in the config file of each running server that asks for that. One that was
+    /// started with other voters is about to ask them for a leader, and a restart would delay that.
     pub(crate) fn list_members_if_advised(&mut self, env: &mut Environment) {
         let servers = self.hosts.len();
         for server in 0..servers {
             let host = &mut self.hosts[server];
             let asks = |replica| says_to_list_members(&message(replica));
-            if host.replica().is_some_and(asks) {
+            if !host.started_with_other_voters && host.replica().is_some_and(asks) {
                 host.list_members(self.oracles.write_file(server), servers);
                 env.count("operator: members listed as advised");
                 self.restart(server, env);

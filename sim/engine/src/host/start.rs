@@ -30,6 +30,7 @@ impl Host {
         self.process += 1;
         self.clock.boot = now;
         self.batches = 0;
+        self.started_with_other_voters = self.lists_other_voters();
         self.loss_trials = copies::LossTrials::default();
         let key = (self.noise_key(), self.process);
         let benign = self.process << 8 | self.noise_key();
