@@ -132,6 +132,13 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
             } else if let Some(at) = self.next_segment(cursor.segment, last) {
                 cursor = self.cursor_at_start(at);
                 let id = self.log.files[at].id;
+                // A segment without a header counts as beginning at the base. If it also ends
+                // there, it has nothing that the log needs.
+                let is_empty = |segment: &mut Segment| {
+                    mutant!("empty-segment-stays-live", return false);
+                    segment.previous == last.zxid
+                };
+                scanned.live.pop_if(is_empty);
                 scanned.live.push(Segment {
                     id,
                     previous: last.zxid,
