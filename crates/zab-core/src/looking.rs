@@ -357,7 +357,9 @@ impl Looking {
     fn evaluate(&mut self, cx: &mut Context, now: Instant) -> Next {
         self.count_waiting(cx);
         // A server without a vote has nothing to decide, and the leader may need it in discovery.
-        if !may_propose(cx.standing())
+        let has_weight = cx.quorum().electors().contains(cx.me);
+        mutant!("weightless-voter-waits-to-follow", has_weight = true);
+        if !(has_weight && may_propose(cx.standing()))
             && let Some(vote) = self.election.best_claimed_leader(cx.setbacks.avoided())
         {
             return Next::Follow { vote };
