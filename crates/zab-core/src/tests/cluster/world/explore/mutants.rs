@@ -156,6 +156,7 @@ const NOT_ABOUT_SAFETY: &[&str] = &[
     "unused-standalone-run-conflicts",
     "vote-compares-zxid-before-epoch",
     "waits-for-own-disk",
+    "weightless-voter-waits-to-follow",
     "window-ignored",
     "window-trimmed-by-half",
 ];
