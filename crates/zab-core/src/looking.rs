@@ -357,9 +357,15 @@ impl Looking {
     fn evaluate(&mut self, cx: &mut Context, now: Instant) -> Next {
         self.count_waiting(cx);
         // A server without a vote has nothing to decide, and the leader may need it in discovery.
-        let has_weight = cx.quorum().electors().contains(cx.me);
-        mutant!("weightless-voter-waits-to-follow", has_weight = true);
-        if !(has_weight && may_propose(cx.standing()))
+        // Only a new ensemble needs a member of weight 0. Later, that member waits for a quorum's
+        // answers, since the first claim may be that of a deposed leader.
+        let is_needed_without_weight =
+            cx.standing() == Standing::Fresh && !cx.quorum().electors().contains(cx.me);
+        mutant!(
+            "weightless-voter-waits-to-follow",
+            is_needed_without_weight = false
+        );
+        if (is_needed_without_weight || !may_propose(cx.standing()))
             && let Some(vote) = self.election.best_claimed_leader(cx.setbacks.avoided())
         {
             return Next::Follow { vote };
