@@ -280,7 +280,7 @@ impl Links {
             let is_from_leader = port == PeerPort::Quorum;
             zk_types::mutant!("corrected-fork-is-remembered", is_from_leader = false);
             if is_from_leader {
-                self.note_fork(reply);
+                self.forget_corrected_fork(reply);
             }
         }
         self.effects.push_back(Effect::Refused { to, port });

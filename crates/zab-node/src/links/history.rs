@@ -120,6 +120,14 @@ impl Links {
         };
     }
 
+    /// A reply adds no fork: if the peer were corrected later, this server would state the fork to
+    /// it once more, and warn of a healthy peer.
+    pub(super) fn forget_corrected_fork(&mut self, reply: &Handshake) {
+        if outline_in(reply).is_none_or(|theirs| !self.has_forked_from(&theirs)) {
+            self.forks.remove(&reply.hello.sender);
+        }
+    }
+
     /// What a handshake on the quorum port appends, for the same reason as a reply. Otherwise a
     /// leader that cannot see the fork would end its epoch because of this server's promise.
     pub(super) fn known_fork_bytes(&self, peer: ServerId) -> Vec<u8> {
