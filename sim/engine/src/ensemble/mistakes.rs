@@ -192,8 +192,19 @@ impl Ensemble {
 
     /// The oracles forget damage once a server serves, but a mistake meets each of its starts.
     pub(super) fn recall_mistake(&mut self, server: usize) {
-        if self.hosts[server].mistake.is_some() && !self.oracles.is_corrupt(server) {
+        let host = &self.hosts[server];
+        let Some(mistake) = &host.mistake else {
+            return;
+        };
+        if !self.oracles.is_corrupt(server) {
             self.oracles.on_damaged(server, false);
+        }
+        // A sole voter overwrites its promise in place, so the new one is unreadable too.
+        if matches!(mistake.harm, Harm::Files(_, Change::Unreadable))
+            && (mistake.instead.iter()).any(|(file, _)| file.name == "promise")
+            && Image::of(&host.disk.files()).storage_id == mistake.storage_id
+        {
+            self.oracles.on_promise_unreadable(server);
         }
     }
 

@@ -34,6 +34,11 @@ impl Oracles {
         self.on_damaged(server, true);
     }
 
+    /// A server is about to start, and cannot read the promise that its previous start wrote.
+    pub fn on_promise_unreadable(&mut self, server: usize) {
+        self.durability.on_promise_unreadable(server);
+    }
+
     pub fn last_committed(&self) -> u64 {
         self.durability.last_committed()
     }

@@ -27,6 +27,12 @@ impl Durability {
         self.check_epoch_promised(server, promise)
     }
 
+    /// A sole voter derives a lost promise from its log ("When zxids go back" in
+    /// `docs/backup.md`), so it may repeat an epoch of which it has no record.
+    pub(crate) fn on_promise_unreadable(&mut self, server: usize) {
+        self.promised[server].1 = 0;
+    }
+
     /// A promise never decreases, unless the server knows that it is amnesiac.
     pub(super) fn check_promise_kept(
         &mut self,
