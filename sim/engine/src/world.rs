@@ -162,11 +162,13 @@ impl World {
         Rule::Termination.checked();
         self.ensemble.check_nothing_destroyed()?;
         let moves = &self.workload.misbehaving.moves;
+        let is_healthy = self.recovery.is_some() || !self.env.settings.beyond;
+
         let end = RunEnd {
             taps: &self.env.taps,
             clients: &self.workload.clients,
             moves,
-            has_recovered: self.recovery.is_some(),
+            has_recovered: is_healthy,
         };
         let verdict = self.ensemble.oracles.verdict(&end, &self.ensemble.hosts);
         verdict.map_err(|violation| Violation {

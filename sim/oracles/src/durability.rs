@@ -55,9 +55,6 @@ pub(crate) struct Durability {
     /// By server: damage that is not tied to an existing file, such as a lost write.
     damage: Vec<Damage>,
     wholeness: Vec<Wholeness>,
-    /// Servers that were not whole when a candidate with an outdated member list offered them an
-    /// epoch, and have not served since.
-    misled: Servers,
     /// By server that is not whole: the latest epoch that it found in its files.
     kept_epoch: Vec<u32>,
     /// Servers that lost their promise, and have no new one yet.
@@ -116,7 +113,6 @@ impl Durability {
             detectable_upto: vec![None; servers],
             damage: vec![Damage::None; servers],
             wholeness: vec![Wholeness::Whole; servers],
-            misled: 0,
             kept_epoch: vec![0; servers],
             lost_promise: vec![false; servers],
             exchanged: vec![false; servers],
@@ -204,7 +200,6 @@ impl Durability {
     /// A server serves, so it has repaired any damage that its disk had at the start.
     pub(crate) fn on_serving(&mut self, server: usize) {
         self.repairing &= !bit(server);
-        self.misled &= !bit(server);
         if self.damage[server] == Damage::Started {
             self.damage[server] = Damage::None;
         }

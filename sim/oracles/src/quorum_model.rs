@@ -203,12 +203,6 @@ impl QuorumModel {
         Some(members)
     }
 
-    /// Whether a configuration is committed that this server does not know, even as a pending one.
-    pub(crate) fn has_missed_a_change(&self, server: usize) -> bool {
-        let Known { current, pending } = self.known[server];
-        self.in_force.last() > Some(&pending.unwrap_or(current))
-    }
-
     pub(crate) fn set_file(&mut self, server: usize, version: u64) {
         self.file_versions[server] = version;
     }

@@ -145,7 +145,7 @@ impl Peers {
                 let rules = disks.quorums.rules_of(sending.from);
                 let votes = rules.iter().any(|rule| rule.votes(sending.to));
                 link.is_of_master = !votes && self.leaders.is_led_by_another(epoch, sending.from);
-                disks.on_epoch_offered(sending.from, sending.to);
+                disks.on_epoch_offered(sending.to);
                 Ok(())
             }
             PeerMessage::AckEpoch {

@@ -184,9 +184,6 @@ impl Leader {
         self.stage = Stage::Collecting(epoch);
         cx.set_timer(Timer::Prepare, now + cx.phase_timeout());
         cx.report_role(Role::LeadingPrepare { epoch: Some(epoch) });
-        // All disks write their promises at the same time. If this server crashes first, it may
-        // choose the epoch again, like any other candidate: no voter's promise counts twice.
-        self.send_epoch_to_all(cx, now);
         self.finish_discovery(cx, now, epoch)
     }
 
@@ -244,7 +241,7 @@ impl Leader {
         };
         let is_established = matches!(self.stage, Stage::Broadcasting(_));
         let learner = &self.learners.by_link[&link];
-        let is_due = cx.votes(learner.server)
+        let is_due = cx.votes(learner.server) && !self.waits_for_promises(cx, learner)
             || is_established
                 && !self.lacks_members_for(cx, learner.server)
                 && !self.is_left_to_masters(cx, now, learner);
@@ -256,6 +253,19 @@ impl Leader {
         }
         self.learners.send_epoch(cx, link, epoch);
         self.begin_heartbeats(cx, now, link);
+    }
+
+    /// An amnesiac may give up its files for an epoch, so it waits until the members' promises have
+    /// shown that this log has every committed record. Otherwise:
+    ///
+    /// 1. This server and B are removed, and this server misses that. A is now the only voter.
+    /// 2. A starts without one of its files. This server counts B, and offers an epoch to A and B.
+    /// 3. B's log is ahead, so the term ends. But A has set the only complete data aside.
+    fn waits_for_promises(&self, cx: &Context, learner: &Learner) -> bool {
+        mutant!("epoch-offered-before-the-promises", return false);
+        matches!(self.stage, Stage::Collecting(_))
+            && learner.standing == Standing::Amnesiac
+            && !self.can_begin_epoch(cx, self.promised, self.lost)
     }
 
     /// Whether an observer is given time to find an observer master. After a tick without a master,
@@ -334,13 +344,16 @@ impl Leader {
         }
     }
 
-    /// Once an [`Electorate`] has promised the epoch, appends the epoch marker and starts
-    /// synchronising the learners to this log.
+    /// Offers the epoch to the learners that may have it by now. Once an [`Electorate`] has
+    /// promised it, appends the epoch marker and starts synchronising the learners to this log.
     ///
     /// This log has every record that an earlier epoch has committed, or can still commit. Such a
     /// record needs a quorum, and so one of the servers that promised. That server stored it before
     /// its promise, and then reported a log that is not ahead of this one.
     fn finish_discovery(&mut self, cx: &mut Context, now: Instant, epoch: Epoch) -> Next {
+        // All disks write their promises at the same time. If this server crashes first, it may
+        // choose the epoch again, like any other candidate: no voter's promise counts twice.
+        self.send_epoch_to_all(cx, now);
         // A quorum counts this server's promise. If a crash could undo it, the server could give it
         // to a second candidate, and the epoch would have two leaders.
         let has_promised = cx.store.promise_is_settled();

@@ -149,12 +149,7 @@ impl World {
                     && matches!(violation.rule, Rule::Recovery | Rule::EveryServerServes) =>
             {
                 if now > deadline {
-                    let ensemble = &mut self.ensemble;
-                    ensemble.check_nothing_destroyed()?;
-                    if ensemble.oracles.excuses_lost_service(&ensemble.hosts)? {
-                        self.env.phase = Phase::Over;
-                        return Ok(());
-                    }
+                    self.ensemble.check_nothing_destroyed()?;
                     let seen = format!("{}, after all mistakes were undone", violation.seen);
                     return Err(Rule::UndoneLeavesNoTrace.violated(seen));
                 }

@@ -81,24 +81,10 @@ impl Oracles {
         Err(Rule::NothingDestroyed.violated(seen).at(last))
     }
 
-    /// Whether a limit in `docs/guarantees.md` applies: a candidate that has missed a change of
-    /// members counts the wrong quorum, and can make a server that is needed give up its files.
-    pub fn excuses_lost_service(&mut self, hosts: &[impl Server]) -> Result<bool, Violation> {
-        self.check_disks(hosts)?;
-        let is_excused = self.durability.lacks_quorum_after_outdated_offer();
-        if is_excused {
-            Rule::UndoneLeavesNoTrace
-                .excused("because a candidate with an outdated member list offered an epoch");
-        }
-        Ok(is_excused)
-    }
-
     /// All mistakes are undone. No quorum may consist of servers that have given up their files or
     /// their votes, because only an operator could then restore service.
     pub fn check_no_trace(&mut self, hosts: &[impl Server]) -> Result<(), Violation> {
-        if self.excuses_lost_service(hosts)? {
-            return Ok(());
-        }
+        self.check_disks(hosts)?;
         Rule::UndoneLeavesNoTrace.checked();
         let lost = set_of((0..hosts.len()).filter(|server| !self.is_member(*server)));
         match self.durability.possible_rules()[..] {

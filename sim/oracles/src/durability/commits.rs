@@ -264,7 +264,7 @@ impl Durability {
         is_elected || fresh & bit(leader) != 0 && self.may_bootstrap(leader, fresh)
     }
 
-    pub(super) fn servers_where(&self, filter: impl Fn(usize) -> bool) -> Servers {
+    fn servers_where(&self, filter: impl Fn(usize) -> bool) -> Servers {
         let servers = (0..self.images.len()).filter(|server| filter(*server));
         servers.fold(0, |set, server| set | bit(server))
     }

@@ -88,21 +88,10 @@ impl Durability {
         }
     }
 
-    pub(crate) fn on_epoch_offered(&mut self, candidate: usize, server: usize) {
+    pub(crate) fn on_epoch_offered(&mut self, server: usize) {
         if self.wholeness[server] == Wholeness::Waiting {
             self.wholeness[server] = Wholeness::Offered;
-            if self.quorums.has_missed_a_change(candidate) {
-                self.misled |= bit(server);
-            }
         }
-    }
-
-    /// Whether too few members are left for a quorum, and some server has given up its files for a
-    /// candidate with an outdated member list.
-    pub(crate) fn lacks_quorum_after_outdated_offer(&self) -> bool {
-        let left = self.servers_where(|server| self.is_member(server)) & !self.misled;
-        let rules = self.possible_rules();
-        self.misled != 0 && rules.iter().any(|rule| !rule.is_quorum(left))
     }
 
     /// A server asks for a disk task other than a verdict. Without a leader, its files may be the
