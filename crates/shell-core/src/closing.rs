@@ -133,6 +133,7 @@ mod tests {
 
     #[test]
     fn flushed_connections_are_evicted_at_the_limit() {
+        rlimit::increase_nofile_limit(u64::MAX).unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let mut closing = Closing::default();
         let mut clients = Vec::new();

@@ -44,10 +44,8 @@ const RESERVED: u64 = 200;
 const DESCRIPTORS: &str = "/proc/self/fd";
 
 #[cfg(test)]
-#[cfg(target_os = "linux")]
 mod tests {
     use super::*;
-    use std::sync::mpsc;
 
     #[test]
     fn connections_leave_descriptors_for_the_files() {
@@ -67,10 +65,12 @@ mod tests {
         }
     }
 
+    // The count comes from `/proc`.
     #[test]
+    #[cfg(target_os = "linux")]
     fn newly_opened_descriptors_are_counted() {
         let count = || {
-            let (counted, on_counted) = mpsc::channel();
+            let (counted, on_counted) = std::sync::mpsc::channel();
             count_descriptors(move |open, limit| counted.send((open, limit)).unwrap());
             let (open, limit) = on_counted.recv().unwrap();
             assert!(open > 0 && open < limit, "{open} of {limit}");

@@ -177,6 +177,7 @@ mod tests {
         assert_eq!(connected.unwrap(), 3);
     }
 
+    // Only Linux names its loopback interface `lo`.
     #[test]
     #[cfg(target_os = "linux")]
     fn a_link_local_address_keeps_its_interface() {

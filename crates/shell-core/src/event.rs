@@ -7,7 +7,7 @@ use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 use wal::Finding;
-use wal_fs::DiskError;
+use wal_fs::{DiskError, with_descriptor_advice};
 use zab_core::{LinkId, Role};
 use zk_types::ServerId;
 
@@ -159,6 +159,7 @@ impl fmt::Display for ServerEvent {
 // The deprecated report types print the same sentences.
 
 pub(crate) fn accept_failed(f: &mut fmt::Formatter<'_>, error: &io::Error) -> fmt::Result {
+    let error = with_descriptor_advice(error);
     write!(f, "cannot accept a connection: {error}")
 }
 
@@ -168,6 +169,7 @@ pub(crate) fn dial_failed(
     port: PeerPort,
     error: &io::Error,
 ) -> fmt::Result {
+    let error = with_descriptor_advice(error);
     if is_old_server(peer) {
         return write!(
             f,

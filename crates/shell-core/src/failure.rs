@@ -33,10 +33,12 @@ pub enum SpawnError {
 }
 
 fn explain_system(error: &io::Error) -> String {
-    match error.get_ref() {
-        Some(reason) => reason.to_string(),
-        None => format!("cannot create a thread or a socket ({error}); raise this user's limits"),
+    if let Some(reason) = error.get_ref() {
+        return reason.to_string();
     }
+    let advice = wal_fs::descriptor_advice(error);
+    let advice = advice.as_deref().unwrap_or("raise this user's limits");
+    format!("cannot create a thread or a socket ({error}); {advice}")
 }
 
 /// Why a running server stopped by itself.

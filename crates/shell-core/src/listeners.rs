@@ -229,6 +229,7 @@ impl Listeners {
 const ACCEPTED_MAX: usize = 16;
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(100);
 
+// Only Linux can bind an address twice, and shut down a listener.
 #[cfg(test)]
 #[cfg(target_os = "linux")]
 mod tests {

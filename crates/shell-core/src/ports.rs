@@ -284,7 +284,7 @@ fn explain(error: &io::Error, which: Listener, address: SocketAddr) -> String {
         };
         format!("{ip} is not an address of this machine; {remedy}")
     } else {
-        error.to_string()
+        wal_fs::with_descriptor_advice(error)
     }
 }
 

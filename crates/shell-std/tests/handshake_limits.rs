@@ -10,8 +10,16 @@ use tls::Connector;
 /// Opens more silent connections than the server allows, and returns once the first has been
 /// evicted.
 fn idle_clients(address: SocketAddr) -> Vec<TcpStream> {
-    let idle_clients = (0..1_100).map(|_| TcpStream::connect(address).unwrap());
-    let mut idle_clients: Vec<TcpStream> = idle_clients.collect();
+    let connect = |number: usize| {
+        // macOS queues only 128 connections. An answer shows that the earlier ones were accepted.
+        if !cfg!(target_os = "linux") && number % 100 == 99 {
+            let mut probe = TcpStream::connect(address).unwrap();
+            probe.write_all(b"ruok").unwrap();
+            probe.read_exact(&mut [0; 4]).unwrap();
+        }
+        TcpStream::connect(address).unwrap()
+    };
+    let mut idle_clients: Vec<TcpStream> = (0..1_100).map(connect).collect();
     assert_eq!(idle_clients[0].read(&mut [0]).unwrap(), 0);
     idle_clients
 }

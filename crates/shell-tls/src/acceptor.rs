@@ -331,6 +331,7 @@ const LOOKUPS_MAX: usize = 32;
 /// How often the stores are checked for changes.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
+// Only Linux has a priority for each thread.
 #[cfg(all(test, target_os = "linux"))]
 #[allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 mod tests {

@@ -45,7 +45,6 @@ impl Runtime for Smol {
     }
 }
 
-#[cfg_attr(test, test)]
 fn main() -> Result<(), Box<dyn Error>> {
     let ensemble = Ensemble::start_blocking(1)?;
     let smol = Arc::new(Smol(Executor::new()));
@@ -65,4 +64,11 @@ async fn application(servers: String) -> Result<(), Box<dyn Error>> {
     guard.release().await;
     client.close().await;
     Ok(())
+}
+
+#[test]
+fn the_example_runs() -> Result<(), Box<dyn Error>> {
+    // Other tests have servers in this process too.
+    rlimit::increase_nofile_limit(u64::MAX)?;
+    main()
 }

@@ -1,6 +1,6 @@
 //! Futures and streams beside work that uses up tokio's cooperative budget.
 
-use crate::{connect, connect_with_short_timeout, server_for_short_sessions};
+use crate::{builder, connect, connect_with_short_timeout, server_for_short_sessions};
 use futures::future::{self, Either, try_join_all};
 use futures::{FutureExt, StreamExt};
 use std::pin::pin;
@@ -44,7 +44,7 @@ macro_rules! busy {
 
 #[tokio::test]
 async fn calls_streams_and_timers_complete_beside_busy_work() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let (servers, acl) = (ensemble.connect_string(), Acl::open());
     let client = busy!(Client::open(&servers, ConnectSettings::default())).unwrap();
     busy!(client.set_servers(&servers)).unwrap();
@@ -73,7 +73,7 @@ async fn calls_streams_and_timers_complete_beside_busy_work() {
 
 #[tokio::test]
 async fn recipes_complete_beside_busy_work() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let (client, acl) = (connect(&ensemble).await, Acl::open());
     let lock = Lock::new(&client, "/lock");
     let guard = busy!(lock.acquire()).unwrap();
@@ -199,7 +199,7 @@ async fn count(watch: &mut Watch, each: impl AsyncFn()) -> usize {
 
 #[tokio::test]
 async fn a_reader_gets_a_whole_burst_beside_busy_work_and_a_task_that_is_always_ready() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let (_client, mut watch) = burst(&ensemble).await;
     tokio::spawn(future::poll_fn(|cx| {
         cx.waker().wake_by_ref();
@@ -210,14 +210,14 @@ async fn a_reader_gets_a_whole_burst_beside_busy_work_and_a_task_that_is_always_
 
 #[tokio::test]
 async fn a_reader_that_spends_budget_on_each_event_gets_a_whole_burst() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let (_client, mut watch) = burst(&ensemble).await;
     assert_eq!(count(&mut watch, consume_budget).await, BURST);
 }
 
 #[tokio::test]
 async fn a_reader_in_a_task_of_its_own_gets_a_whole_burst() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let (_client, mut watch) = burst(&ensemble).await;
     let reader = tokio::spawn(async move { count(&mut watch, async || {}).await });
     assert_eq!(reader.await.unwrap(), BURST);

@@ -1,6 +1,6 @@
 //! Calls that need a real tree, or a server that dies.
 
-use crate::connect;
+use crate::{builder, connect};
 use auth::{Password, SaslRules};
 use futures::StreamExt;
 use vivarium_client::recipes::{Barrier, KeptNode, Lock};
@@ -9,7 +9,6 @@ use vivarium_client::{
     ErrorCode, MultiError, MultiReadOp, OpenError, PartResponse, Perms, SavedSession, Session,
     ZnodePath,
 };
-use vivarium_server::Ensemble;
 
 async fn create(client: &Client, path: &str, data: &[u8]) {
     let open = Acl::open();
@@ -19,7 +18,7 @@ async fn create(client: &Client, path: &str, data: &[u8]) {
 
 #[tokio::test]
 async fn a_session_begins_and_ends_in_a_task_of_its_own() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let server = ensemble.connect_string();
     let task = tokio::spawn(async move {
         let client = Client::open(&server, ConnectSettings::default()).await;
@@ -33,7 +32,7 @@ async fn a_session_begins_and_ends_in_a_task_of_its_own() {
 
 #[tokio::test]
 async fn a_node_without_data_has_null_data() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let (client, acl) = (connect(&ensemble).await, Acl::open());
     let null = client.create_without_data("/null", CreateMode::Persistent, &acl);
     assert_eq!(null.await.unwrap().path, "/null");
@@ -47,7 +46,7 @@ async fn a_node_without_data_has_null_data() {
 
 #[tokio::test]
 async fn missing_ancestors_are_created_and_others_stay() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     create(&client, "/a", b"kept").await;
     client.ensure_path("/a/b/c", &Acl::open()).await.unwrap();
@@ -61,7 +60,7 @@ async fn missing_ancestors_are_created_and_others_stay() {
 
 #[tokio::test]
 async fn ensure_path_treats_unreadable_ancestors_as_existing() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     let closed = [Acl::world(Perms::CREATE)];
     client.set_acl("/", &closed, None).await.unwrap();
@@ -72,7 +71,7 @@ async fn ensure_path_treats_unreadable_ancestors_as_existing() {
 
 #[tokio::test]
 async fn a_missing_chroot_node_is_created_too() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let below = async |root: &str| {
         let address = ensemble.connect_string() + root;
         let client = Client::open(&address, ConnectSettings::default()).await;
@@ -91,7 +90,7 @@ async fn a_missing_chroot_node_is_created_too() {
 
 #[tokio::test]
 async fn a_subtree_is_listed_parents_first_and_deleted_as_a_whole() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     for path in ["/a", "/a/y", "/a/x", "/a/x/1", "/a-b", "/a/x/0"] {
         create(&client, path, b"").await;
@@ -110,7 +109,7 @@ async fn a_subtree_is_listed_parents_first_and_deleted_as_a_whole() {
 
 #[tokio::test]
 async fn nodes_that_another_client_deletes_count_as_deleted() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     create(&client, "/a", b"").await;
     create(&client, "/c", b"").await;
@@ -121,7 +120,7 @@ async fn nodes_that_another_client_deletes_count_as_deleted() {
 
 #[tokio::test]
 async fn concurrent_updates_are_all_applied() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     create(&client, "/count", b"0").await;
     let count = |data: &[u8]| String::from_utf8_lossy(data).parse::<u32>().unwrap();
@@ -135,7 +134,7 @@ async fn concurrent_updates_are_all_applied() {
 
 #[tokio::test]
 async fn a_handle_below_a_node_sees_that_node_as_the_root() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let whole = connect(&ensemble).await;
     whole.ensure_path("/apps/one", &Acl::open()).await.unwrap();
     let part = whole.below(&ZnodePath::parse("/apps/one").unwrap());
@@ -155,7 +154,7 @@ async fn a_handle_below_a_node_sees_that_node_as_the_root() {
 
 #[tokio::test]
 async fn repeated_reads_outlast_the_death_of_their_server() {
-    let mut ensemble = Ensemble::start(3).await.unwrap();
+    let mut ensemble = builder(3).start().await.unwrap();
     let client = connect(&ensemble).await;
     create(&client, "/a", b"x").await;
     let repeating = client.repeating_reads();
@@ -176,7 +175,7 @@ async fn repeated_reads_outlast_the_death_of_their_server() {
 
 #[tokio::test]
 async fn sasl_accepts_the_right_password_and_rejects_a_wrong_one() {
-    let builder = Ensemble::builder(1).adjust(|settings| {
+    let builder = builder(1).adjust(|settings| {
         let password = Password("secret".to_owned());
         let sasl = SaslRules {
             users: [("bob".to_owned(), password)].into(),
@@ -201,7 +200,7 @@ async fn sasl_accepts_the_right_password_and_rejects_a_wrong_one() {
 
 #[test]
 fn a_blocking_client_needs_no_runtime() {
-    let ensemble = Ensemble::start_blocking(1).unwrap();
+    let ensemble = builder(1).start_blocking().unwrap();
     let options = ConnectSettings::default();
     let zk = BlockingClient::open(&ensemble.connect_string(), options.clone()).unwrap();
     let mode = CreateMode::Ephemeral;
@@ -216,7 +215,7 @@ fn a_blocking_client_needs_no_runtime() {
 
 #[test]
 fn a_blocking_client_begins_a_session_that_outlasts_the_first() {
-    let ensemble = Ensemble::start_blocking(1).unwrap();
+    let ensemble = builder(1).start_blocking().unwrap();
     let first = BlockingClient::open(&ensemble.connect_string(), ConnectSettings::default());
     let first = first.unwrap();
     let before = first.session().id;
@@ -228,7 +227,7 @@ fn a_blocking_client_begins_a_session_that_outlasts_the_first() {
 
 #[test]
 fn a_handle_of_a_blocking_client_begins_a_session_outside_the_runtime() {
-    let ensemble = Ensemble::start_blocking(1).unwrap();
+    let ensemble = builder(1).start_blocking().unwrap();
     let zk = BlockingClient::open(&ensemble.connect_string(), ConnectSettings::default());
     let zk = zk.unwrap();
     let next = zk.repeating_reads().new_session();
@@ -238,7 +237,7 @@ fn a_handle_of_a_blocking_client_begins_a_session_outside_the_runtime() {
 
 #[tokio::test]
 async fn only_closing_a_replacement_ends_the_kept_nodes_of_an_expired_client() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let (client, observer) = (connect(&ensemble).await, connect(&ensemble).await);
     let (Session { id, password, .. }, mut twin) = (client.session(), ConnectSettings::default());
     twin.session = Some(SavedSession { id, password });

@@ -1,7 +1,7 @@
 //! Tests of the optional Cargo features.
 #![cfg(all(feature = "json", feature = "metrics", feature = "tracing"))]
 
-use crate::{connect, connect_with_short_timeout, server_for_short_sessions};
+use crate::{builder, connect, connect_with_short_timeout, server_for_short_sessions};
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
 use std::sync::{Arc, Mutex};
 use tracing::field::{Field, Visit};
@@ -9,11 +9,10 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Subscriber};
 use vivarium_client::recipes::{Discovery, Instance, Queue};
 use vivarium_client::{Acl, ClientError, CreateMode, Error, ValueError};
-use vivarium_server::Ensemble;
 
 #[tokio::test]
 async fn values_are_stored_as_json_and_other_data_is_refused() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     let mode = CreateMode::Persistent;
     let ports = vec![80_u16, 443];
@@ -32,7 +31,7 @@ async fn values_are_stored_as_json_and_other_data_is_refused() {
 
 #[tokio::test]
 async fn instances_of_a_service_are_found_in_curators_form() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     let services = Discovery::new(&client, "/services");
     assert_eq!(services.services().await.unwrap(), [""; 0]);
@@ -62,7 +61,7 @@ async fn instances_of_a_service_are_found_in_curators_form() {
 
 #[tokio::test]
 async fn odd_instances_are_read_and_unreadable_ones_hide_nothing() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     let (open, mode) = (Acl::open(), CreateMode::PersistentSequential);
     client.ensure_path("/s", &open).await.unwrap();
@@ -114,7 +113,7 @@ async fn services_are_found_after_the_end_of_the_session() {
 
 #[tokio::test]
 async fn services_are_not_found_by_a_client_that_was_closed() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     client.close().await;
     let refused = Discovery::new(&client, "/services").services().await;
@@ -176,7 +175,7 @@ impl Recorder for Captured {
 
 #[tokio::test]
 async fn requests_have_spans_and_metrics() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     let (spans, recorded) = (Captured::default(), Captured::default());
     let subscribed = tracing::subscriber::set_default(spans.clone());
@@ -199,7 +198,7 @@ async fn requests_have_spans_and_metrics() {
 
 #[tokio::test]
 async fn requests_of_recipes_have_spans_and_metrics() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     let (spans, recorded) = (Captured::default(), Captured::default());
     let _subscribed = tracing::subscriber::set_default(spans.clone());

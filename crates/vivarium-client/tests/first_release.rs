@@ -1,9 +1,9 @@
 //! What programs written for the first release rely on: these tests have to compile.
 
+use crate::builder;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::time::Duration;
 use vivarium_client::{AddressError, Client};
-use vivarium_server::Ensemble;
 
 #[test]
 fn a_client_may_be_used_where_panics_are_caught() {
@@ -15,7 +15,7 @@ fn a_client_may_be_used_where_panics_are_caught() {
 #[expect(deprecated, reason = "this is the test of the adapters")]
 async fn the_deprecated_ways_to_connect_still_work() {
     use vivarium_client::{ConnectError, ConnectOptions};
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = Client::connect(&ensemble.connect_string(), Default::default()).await;
     assert!(client.unwrap().exists("/").await.unwrap().is_some());
     let client = Client::open(&ensemble.connect_string(), ConnectOptions::default()).await;

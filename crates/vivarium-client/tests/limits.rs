@@ -1,8 +1,8 @@
 //! Requests that can never succeed.
 
+use crate::builder;
 use vivarium_client::recipes::{CachedTree, KeptNode, Queue, Transaction};
 use vivarium_client::{Acl, Client, ClientError, ConnectSettings, CreateMode, MultiError};
-use vivarium_server::Ensemble;
 
 fn is_too_long(error: &vivarium_client::Error) -> bool {
     matches!(error.cause, ClientError::TooLong { .. })
@@ -10,7 +10,7 @@ fn is_too_long(error: &vivarium_client::Error) -> bool {
 
 #[tokio::test]
 async fn recipes_give_up_on_what_the_server_or_the_client_finds_too_large() {
-    let builder = Ensemble::builder(1).adjust(|it| it.replica.config.frame_bytes_max = 20_000);
+    let builder = builder(1).adjust(|it| it.replica.config.frame_bytes_max = 20_000);
     let ensemble = builder.start().await.unwrap();
     let mut settings = ConnectSettings::default();
     let client = Client::start(&ensemble.connect_string(), settings.clone()).unwrap();

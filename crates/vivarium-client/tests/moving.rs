@@ -1,6 +1,6 @@
 //! Sessions whose servers change.
 
-use crate::connect;
+use crate::{builder, connect};
 use replica::ReconfigRules;
 use std::time::Duration;
 use vivarium_client::{
@@ -15,7 +15,7 @@ fn addresses(ensemble: &Ensemble, servers: &[u64]) -> Vec<String> {
 
 #[tokio::test]
 async fn a_session_moves_to_the_servers_that_the_program_names() {
-    let mut ensemble = Ensemble::start(3).await.unwrap();
+    let mut ensemble = builder(3).start().await.unwrap();
     let old = addresses(&ensemble, &[1]).join(",") + "/app";
     let client = Client::open(&old, ConnectSettings::default())
         .await
@@ -40,7 +40,7 @@ async fn a_session_moves_to_the_servers_that_the_program_names() {
 
 #[tokio::test]
 async fn faults_list_only_the_current_servers() {
-    let mut ensemble = Ensemble::start(3).await.unwrap();
+    let mut ensemble = builder(3).start().await.unwrap();
     ensemble.kill(1);
     ensemble.kill(2);
     let [old, new] = [1, 2].map(|server| ensemble.client_address(server).to_string());
@@ -56,7 +56,7 @@ async fn faults_list_only_the_current_servers() {
 
 #[tokio::test]
 async fn a_session_that_follows_the_members_outlasts_all_its_first_servers() {
-    let builder = Ensemble::builder(5).adjust(|settings| {
+    let builder = builder(5).adjust(|settings| {
         let config = &mut settings.replica.config;
         config.reconfig = ReconfigRules::Checked { voters_min: 2 };
         config.skip_acl = true;

@@ -1,13 +1,12 @@
 //! Recipes of several clients, with servers that die.
 
-use crate::{connect, connect_with_short_timeout, server_for_short_sessions};
+use crate::{builder, connect, connect_with_short_timeout, server_for_short_sessions};
 use std::time::Duration;
 use tokio::time::Instant;
 use vivarium_client::recipes::{
     CachedTree, Election, Group, Lock, LockGuard, Member, Queue, ReadWriteLock,
 };
 use vivarium_client::{Acl, Client, ConnectSettings, CreateMode, Perms};
-use vivarium_server::Ensemble;
 
 fn names(members: &[Member]) -> Vec<&str> {
     members.iter().map(|member| &*member.name).collect()
@@ -15,7 +14,7 @@ fn names(members: &[Member]) -> Vec<&str> {
 
 #[tokio::test]
 async fn a_lock_is_granted_in_fifo_order() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     let lock = |name| Lock::new(&client, "/locks/a").named(name);
     let first = lock("first").acquire().await.unwrap();
@@ -50,7 +49,7 @@ async fn a_lock_is_granted_in_fifo_order() {
 
 #[tokio::test]
 async fn releasing_a_cloned_guard_keeps_the_lock() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     let lock = Lock::new(&client, "/lock").named("outer");
     let outer = lock.acquire().await.unwrap();
@@ -64,7 +63,7 @@ async fn releasing_a_cloned_guard_keeps_the_lock() {
 
 #[tokio::test]
 async fn a_holder_notices_revocation_and_loss() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     let lock = Lock::new(&client, "/lock");
     assert!(!lock.revoke().await.unwrap());
@@ -81,7 +80,7 @@ async fn a_holder_notices_revocation_and_loss() {
 
 #[tokio::test]
 async fn a_lock_outlasts_the_death_of_any_server() {
-    let mut ensemble = Ensemble::start(3).await.unwrap();
+    let mut ensemble = builder(3).start().await.unwrap();
     let client = connect(&ensemble).await;
     let lock = Lock::new(&client, "/lock");
     let mut fence = None;
@@ -155,7 +154,7 @@ async fn one_sync_renews_all_locks_of_a_session() {
 
 #[tokio::test]
 async fn a_contender_waits_for_a_holder_whose_node_it_may_not_read() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let (client, other) = (connect(&ensemble).await, connect(&ensemble).await);
     client.ensure_path("/lock", &Acl::open()).await.unwrap();
     client.add_auth("digest", b"ann:secret").await;
@@ -174,7 +173,7 @@ async fn a_contender_waits_for_a_holder_whose_node_it_may_not_read() {
 
 #[tokio::test]
 async fn a_lock_is_released_even_at_the_request_limit() {
-    let mut ensemble = Ensemble::start(1).await.unwrap();
+    let mut ensemble = builder(1).start().await.unwrap();
     let other = connect(&ensemble).await;
     let mut options = ConnectSettings::default();
     options.requests_max = 1;
@@ -199,7 +198,7 @@ async fn a_lock_is_released_even_at_the_request_limit() {
 
 #[tokio::test]
 async fn readers_share_a_lock_and_a_writer_has_it_alone() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     let lock = ReadWriteLock::new(&client, "/lock");
     let readers = [lock.read().await.unwrap(), lock.read().await.unwrap()];
@@ -214,7 +213,7 @@ async fn readers_share_a_lock_and_a_writer_has_it_alone() {
 
 #[tokio::test]
 async fn the_next_candidate_leads_when_the_session_of_the_leader_ends() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let (one, other) = (connect(&ensemble).await, connect(&ensemble).await);
     for election in [Election::new, Election::latch] {
         let first = election(&one, "/leader").named("first");
@@ -233,7 +232,7 @@ async fn the_next_candidate_leads_when_the_session_of_the_leader_ends() {
 
 #[tokio::test]
 async fn an_item_that_is_not_acknowledged_goes_to_another_consumer() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     let queue = Queue::new(&client, "/queue");
     queue.put(b"second").await.unwrap();
@@ -266,7 +265,7 @@ async fn an_item_that_is_not_acknowledged_goes_to_another_consumer() {
 
 #[tokio::test]
 async fn an_urgent_item_is_next_for_a_consumer_that_has_listed_the_queue() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let consumer = Queue::new(&connect(&ensemble).await, "/queue");
     let producer = Queue::new(&connect(&ensemble).await, "/queue");
     let next = async || {
@@ -289,7 +288,7 @@ async fn an_urgent_item_is_next_for_a_consumer_that_has_listed_the_queue() {
 
 #[tokio::test]
 async fn members_come_and_go_with_their_sessions() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let (client, other) = (connect(&ensemble).await, connect(&ensemble).await);
     let group = Group::new(&client, "/services/search");
     assert!(group.members().await.unwrap().is_empty());
@@ -307,7 +306,7 @@ async fn members_come_and_go_with_their_sessions() {
 
 #[tokio::test]
 async fn joining_waits_for_an_earlier_session_with_the_same_name() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let (before, client) = (connect(&ensemble).await, connect(&ensemble).await);
     let crashed = Group::new(&before, "/group").join("a", b"1").await.unwrap();
     let group = Group::new(&client, "/group");
@@ -319,7 +318,7 @@ async fn joining_waits_for_an_earlier_session_with_the_same_name() {
 
 #[tokio::test]
 async fn a_cache_follows_changes_also_across_connections() {
-    let mut ensemble = Ensemble::start(3).await.unwrap();
+    let mut ensemble = builder(3).start().await.unwrap();
     let client = connect(&ensemble).await;
     let open = Acl::open();
     let mut cache = CachedTree::open(&client, "/settings").await.unwrap();

@@ -1,5 +1,6 @@
 //! A session that is used from other threads and runtimes than its own.
 
+use crate::builder;
 use futures::StreamExt;
 use std::cell::OnceCell;
 use std::sync::mpsc;
@@ -10,7 +11,6 @@ use vivarium_client::recipes::Lock;
 use vivarium_client::{
     Acl, AddWatchMode, BlockingClient, Client, ConnectSettings, ConnectionState, End,
 };
-use vivarium_server::Ensemble;
 
 fn runtime() -> Runtime {
     Builder::new_current_thread().enable_all().build().unwrap()
@@ -22,7 +22,7 @@ fn open(servers: &str) -> BlockingClient {
 
 #[test]
 fn a_guard_depends_only_on_its_sessions_runtime() {
-    let ensemble = Ensemble::start_blocking(1).unwrap();
+    let ensemble = builder(1).start_blocking().unwrap();
     let zk = open(&ensemble.connect_string());
     let lock = Lock::new(&zk, "/a");
     drop(runtime().block_on(lock.acquire()).unwrap());
@@ -41,7 +41,7 @@ fn a_guard_depends_only_on_its_sessions_runtime() {
 #[test]
 fn a_blocking_client_closes_its_session_wherever_it_is_dropped() {
     thread_local!(static LOCAL: OnceCell<BlockingClient> = const { OnceCell::new() });
-    let ensemble = Ensemble::start_blocking(1).unwrap();
+    let ensemble = builder(1).start_blocking().unwrap();
     let places: [fn(BlockingClient); 3] = [
         |zk| runtime().block_on(async { drop(zk) }),
         |zk| LOCAL.with(|local| local.get_or_init(|| zk).wait(async {})),
@@ -68,7 +68,7 @@ fn a_blocking_client_closes_its_session_wherever_it_is_dropped() {
 
 #[test]
 fn a_reader_that_blocks_its_worker_does_not_stop_the_session() {
-    let ensemble = Ensemble::start_blocking(1).unwrap();
+    let ensemble = builder(1).start_blocking().unwrap();
     let servers = ensemble.connect_string();
     let runtime = Builder::new_multi_thread()
         .worker_threads(2)

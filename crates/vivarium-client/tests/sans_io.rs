@@ -3,15 +3,15 @@
 #[path = "../../recipes/examples/blocking.rs"]
 mod blocking;
 
+use crate::builder;
 use std::sync::mpsc;
 use std::time::Duration;
 use vivarium_client::recipes::Lock;
 use vivarium_client::{Acl, BlockingClient, ConnectSettings};
-use vivarium_server::Ensemble;
 
 #[test]
 fn a_blocking_program_keeps_its_lock_follows_a_watch_and_releases() {
-    let ensemble = Ensemble::start_blocking(1).unwrap();
+    let ensemble = builder(1).start_blocking().unwrap();
     let rival = BlockingClient::open(&ensemble.connect_string(), ConnectSettings::default());
     let rival = rival.unwrap();
     rival

@@ -1,6 +1,6 @@
 //! Semaphores, barriers, counters, transactions and services of several clients.
 
-use crate::{connect, connect_with_short_timeout, server_for_short_sessions};
+use crate::{builder, connect, connect_with_short_timeout, server_for_short_sessions};
 use std::time::Duration;
 use vivarium_client::recipes::{
     Barrier, Counter, CounterError, DoubleBarrier, KeptNode, Lease, Semaphore, Transaction,
@@ -9,11 +9,10 @@ use vivarium_client::{
     Acl, Client, ClientError, CreateMode, Error, ErrorCode, MultiError, Perms, SessionId,
     WatcherType,
 };
-use vivarium_server::Ensemble;
 
 #[tokio::test]
 async fn a_semaphore_limits_the_number_of_leases() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     for semaphore in [Semaphore::new, Semaphore::of_curator] {
         let semaphore = semaphore(&client, "/semaphore", 2);
@@ -33,7 +32,7 @@ async fn a_semaphore_limits_the_number_of_leases() {
 
 #[tokio::test]
 async fn acquire_fails_with_no_node_if_its_queue_node_is_deleted() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let (client, other) = (connect(&ensemble).await, connect(&ensemble).await);
     let lease = Semaphore::new(&other, "/semaphore", 1).acquire().await;
     let delete_queue_node = async {
@@ -51,7 +50,7 @@ async fn acquire_fails_with_no_node_if_its_queue_node_is_deleted() {
 
 #[tokio::test]
 async fn a_barrier_holds_others_up_until_it_is_removed() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let (client, other) = (connect(&ensemble).await, connect(&ensemble).await);
     let barrier = Barrier::new(&client, "/barrier");
     barrier.wait().await.unwrap();
@@ -66,7 +65,7 @@ async fn a_barrier_holds_others_up_until_it_is_removed() {
 
 #[tokio::test]
 async fn all_enter_a_double_barrier_together_and_leave_together() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     let barrier = DoubleBarrier::new(&client, "/rounds", 2).named("worker");
     for _ in 0..3 {
@@ -85,7 +84,7 @@ async fn all_enter_a_double_barrier_together_and_leave_together() {
 
 #[tokio::test]
 async fn additions_of_all_clients_count() {
-    let mut ensemble = Ensemble::start(3).await.unwrap();
+    let mut ensemble = builder(3).start().await.unwrap();
     let (client, other) = (connect(&ensemble).await, connect(&ensemble).await);
     for counter in [Counter::new, Counter::shared_count, Counter::atomic_long] {
         let (one, two) = (counter(&client, "/counter"), counter(&other, "/counter"));
@@ -113,7 +112,7 @@ async fn additions_of_all_clients_count() {
 
 #[tokio::test]
 async fn a_transaction_is_atomic_and_removes_its_marker() {
-    let ensemble = Ensemble::start(1).await.unwrap();
+    let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     let (mode, open) = (CreateMode::Persistent, Acl::open());
     let committed = Transaction::new(&client, "/app/marks")

@@ -1,5 +1,6 @@
 //! Loops over streams and waits that are always ready. Each must yield, and go on in every turn.
 
+use crate::builder;
 use futures::future::{self, BoxFuture};
 use futures::{FutureExt, StreamExt, executor};
 use std::io;
@@ -249,7 +250,7 @@ fn open(ensemble: &Ensemble) -> (BlockingClient, LockGuard) {
 
 #[test]
 fn a_loop_over_a_burst_yields_and_goes_on() {
-    let ensemble = Ensemble::start_blocking(1).unwrap();
+    let ensemble = builder(1).start_blocking().unwrap();
     for executor in EXECUTORS {
         let (zk, guard) = open(&ensemble);
         assert!(zk.wait(Lock::new(&zk, "/lock").revoke()).unwrap());
@@ -275,7 +276,7 @@ fn a_loop_over_a_burst_yields_and_goes_on() {
 
 #[test]
 fn a_loop_over_what_has_ended_yields_and_goes_on() {
-    let ensemble = Ensemble::start_blocking(1).unwrap();
+    let ensemble = builder(1).start_blocking().unwrap();
     for executor in EXECUTORS {
         let (zk, guard) = open(&ensemble);
         let all = || Source::NAMES.map(|name| zk.wait(Source::new(name, &zk, &guard)));
@@ -297,7 +298,7 @@ fn a_loop_over_what_has_ended_yields_and_goes_on() {
 
 #[test]
 fn a_holder_is_told_at_once_although_its_thread_is_due_to_yield() {
-    let ensemble = Ensemble::start_blocking(1).unwrap();
+    let ensemble = builder(1).start_blocking().unwrap();
     let (zk, guard) = open(&ensemble);
     let mut events = zk.wait(zk.events());
     drop(zk);
@@ -329,7 +330,7 @@ async fn rounds_in_a_turn(round: &mut impl AsyncFnMut()) -> usize {
 /// On a saturated runtime, the next turn can be most of a second away.
 #[test]
 fn a_fast_loop_gets_about_10_ms_in_each_turn() {
-    let ensemble = Ensemble::start_blocking(1).unwrap();
+    let ensemble = builder(1).start_blocking().unwrap();
     for executor in EXECUTORS {
         let sources = ended(&ensemble);
         executor.run(|clock| async move {
@@ -348,7 +349,7 @@ fn a_fast_loop_gets_about_10_ms_in_each_turn() {
 
 #[test]
 fn a_thread_that_polls_10_ms_apart_never_misses_twice_running() {
-    let ensemble = Ensemble::start_blocking(1).unwrap();
+    let ensemble = builder(1).start_blocking().unwrap();
     for executor in EXECUTORS {
         let mut sources = ended(&ensemble);
         executor.run(|clock| async move {
@@ -375,7 +376,7 @@ fn a_thread_that_polls_10_ms_apart_never_misses_twice_running() {
 
 #[test]
 fn a_slow_loop_yields_although_it_polls_a_cache_before_each_piece_of_work() {
-    let ensemble = Ensemble::start_blocking(1).unwrap();
+    let ensemble = builder(1).start_blocking().unwrap();
     for executor in EXECUTORS {
         let (sources, (zk, _guard)) = (ended(&ensemble), open(&ensemble));
         for (name, mut source) in Source::NAMES.into_iter().zip(sources) {
@@ -396,7 +397,7 @@ fn a_slow_loop_yields_although_it_polls_a_cache_before_each_piece_of_work() {
 /// `block_on` within a task would wait for a wake-up from the worker that it blocks.
 #[test]
 fn synchronous_code_within_a_task_reads_a_short_burst_without_waiting() {
-    let [mut watch, ..] = ended(&Ensemble::start_blocking(1).unwrap());
+    let [mut watch, ..] = ended(&builder(1).start_blocking().unwrap());
     Executor::Worker.run(|clock| async move {
         for _ in 0..1_000 {
             assert!(executor::block_on(future::poll_immediate(watch.wait())).is_some());
@@ -408,7 +409,7 @@ fn synchronous_code_within_a_task_reads_a_short_burst_without_waiting() {
 /// If the task woke itself, tokio would look at its timers and sockets only every 61 turns.
 #[test]
 fn an_endless_loop_lets_timers_run_and_its_runtime_end() {
-    for mut source in ended(&Ensemble::start_blocking(1).unwrap()) {
+    for mut source in ended(&builder(1).start_blocking().unwrap()) {
         let runtime = Builder::new_current_thread().enable_time().build().unwrap();
         let turns = Arc::new(AtomicUsize::new(0));
         let counted = Arc::clone(&turns);

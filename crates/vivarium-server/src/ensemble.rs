@@ -6,11 +6,14 @@ use crate::plan::{Builder, Plan};
 use futures::future::select_all;
 use shell_std::{Pause, ServerFailure};
 use std::fmt;
+use std::io;
 use std::net::SocketAddr;
+use std::os::unix::net::UnixStream;
 use std::thread;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time;
+use wal_fs::descriptor_advice;
 use zab_core::Role;
 use zk_types::ServerId;
 
@@ -108,7 +111,17 @@ impl Ensemble {
     /// If injected faults leave no majority (reported at once), a server fails, or 30 seconds pass.
     pub async fn serving(&mut self) -> Result<(), EnsembleError> {
         let waited = time::timeout(SERVING_TIMEOUT, self.wait_for_leader()).await;
-        waited.unwrap_or(Err(EnsembleError::NotServing(SERVING_TIMEOUT)))
+        let served = waited.unwrap_or_else(|_| Err(self.why_not_serving()));
+        served.map_err(EnsembleError::or_too_many_open_files)
+    }
+
+    /// Servers that have started, but find no descriptors for their connections, keep retrying.
+    fn why_not_serving(&self) -> EnsembleError {
+        let connections = self.servers.iter().map(|_| UnixStream::pair());
+        match connections.collect::<io::Result<Vec<_>>>() {
+            Err(error) if descriptor_advice(&error).is_some() => error.into(),
+            Ok(_) | Err(_) => EnsembleError::NotServing(SERVING_TIMEOUT),
+        }
     }
 
     /// As [`Ensemble::serving`], for programs without an async runtime.
@@ -141,8 +154,9 @@ impl Ensemble {
     pub fn restart(&mut self, server: u64) -> Result<(), EnsembleError> {
         self.kill(server);
         let index = self.index(server);
-        let settings = self.plan.settings(ServerId(server))?;
-        self.servers[index].hosted = Some(Hosted::start(settings)?);
+        let settings = self.plan.settings(ServerId(server));
+        let started = settings.and_then(|settings| Ok(Hosted::start(settings)?));
+        self.servers[index].hosted = Some(started.map_err(EnsembleError::or_too_many_open_files)?);
         Ok(())
     }
 

@@ -1,9 +1,12 @@
 //! Why an ensemble does not start, or does not serve.
 
+use replica::StartError;
 use shell_std::{DirectoryError, ServerFailure, SpawnError};
 use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
+use wal_fs::descriptor_advice;
+use wal_fs::wal::RecoveryError;
 
 /// Why an ensemble does not start, or does not serve.
 #[derive(Debug, thiserror::Error)]
@@ -43,4 +46,26 @@ pub enum EnsembleError {
     /// A file, thread or socket could not be created.
     #[error("cannot create a file, thread or socket: {0}")]
     System(#[from] io::Error),
+    /// The process has no file descriptors left.
+    #[error("too many open files; {advice}")]
+    #[non_exhaustive]
+    TooManyOpenFiles {
+        /// The limit, and how to raise it.
+        advice: String,
+    },
+}
+
+impl EnsembleError {
+    /// Any step of a start can be the one that finds no descriptor. Tests usually `unwrap` the
+    /// result, so the advice has to be in the `Debug` output too.
+    pub(crate) fn or_too_many_open_files(self) -> EnsembleError {
+        let advice = if let EnsembleError::Spawn(SpawnError::Recovery(start)) = &self
+            && let StartError::Recovery(RecoveryError::Disk { error, .. }) = start
+        {
+            descriptor_advice(error)
+        } else {
+            descriptor_advice(&self)
+        };
+        advice.map_or(self, |advice| EnsembleError::TooManyOpenFiles { advice })
+    }
 }

@@ -5,8 +5,9 @@ use crate::error::EnsembleError;
 use replica::PeerPort;
 use shell_std::{BindError, BoundPort, Listener, SpawnError};
 use std::fs;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::path::Path;
+use std::time::Duration;
 use zk_types::{ServerId, ServerLine};
 
 type QuorumAndElection = (u16, u16);
@@ -17,6 +18,28 @@ pub(crate) struct ServerPorts {
     pub(crate) client: u16,
     pub(crate) quorum: u16,
     pub(crate) election: u16,
+}
+
+/// How to find out whether another program has a port.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PortCheck {
+    Bind,
+    /// For `vivarium dev`: see [`is_served`].
+    ConnectFirst,
+}
+
+impl PortCheck {
+    pub(crate) fn finds_a_program_on(self, port: u16) -> bool {
+        self == PortCheck::ConnectFirst && is_served(port)
+    }
+}
+
+/// Whether a program accepts connections on this port of 127.0.0.1. A bind cannot always tell: on
+/// macOS it succeeds beside a listener on the wildcard address, and takes over its connections.
+#[doc(hidden)]
+pub fn is_served(port: u16) -> bool {
+    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+    port != 0 && TcpStream::connect_timeout(&address, Duration::from_millis(100)).is_ok()
 }
 
 #[derive(Debug)]
@@ -46,6 +69,7 @@ impl Ports {
         directory: &Path,
         count: u16,
         first_client_port: Option<u16>,
+        check: PortCheck,
     ) -> Result<Ports, EnsembleError> {
         let file = directory.join(FILE);
         let saved = fs::read_to_string(&file).map(|text| parse(&text));
@@ -58,7 +82,15 @@ impl Ports {
         }
         let ports = Ports::reserve_all(count, first_client_port, |index| {
             let saved = saved.get(usize::from(index)).copied();
-            saved.unwrap_or_else(|| preferred(first_client_port, index))
+            let (quorum, election) = saved.unwrap_or_else(|| preferred(first_client_port, index));
+            let if_free = |port| {
+                if check.finds_a_program_on(port) {
+                    0
+                } else {
+                    port
+                }
+            };
+            (if_free(quorum), if_free(election))
         })?;
         let chosen = ports.servers.iter();
         let chosen: Vec<_> = chosen.map(|port| (port.quorum, port.election)).collect();
@@ -165,12 +197,12 @@ mod tests {
     #[test]
     fn ports_are_remembered_and_the_size_of_the_ensemble_with_them() {
         let home = tempfile::tempdir().unwrap();
-        let first = Ports::load_or_choose(home.path(), 3, Some(7_777)).unwrap();
+        let first = Ports::load_or_choose(home.path(), 3, Some(7_777), PortCheck::Bind).unwrap();
         let first = peer_ports(&first);
         assert_eq!(first.len(), 3);
-        let again = Ports::load_or_choose(home.path(), 3, Some(8_888)).unwrap();
+        let again = Ports::load_or_choose(home.path(), 3, Some(8_888), PortCheck::Bind).unwrap();
         assert_eq!(peer_ports(&again), first);
-        let refused = Ports::load_or_choose(home.path(), 5, None).unwrap_err();
+        let refused = Ports::load_or_choose(home.path(), 5, None, PortCheck::Bind).unwrap_err();
         let refused = refused.to_string();
         assert!(refused.contains("3 servers"), "{refused}");
     }
@@ -180,7 +212,8 @@ mod tests {
         for first in [27_431, 28_431] {
             let home = tempfile::tempdir().unwrap();
             let clients = first..first + 3;
-            let ports = Ports::load_or_choose(home.path(), 3, Some(first)).unwrap();
+            let ports =
+                Ports::load_or_choose(home.path(), 3, Some(first), PortCheck::Bind).unwrap();
             for (quorum, election) in peer_ports(&ports) {
                 assert!(!clients.contains(&quorum) && !clients.contains(&election));
             }

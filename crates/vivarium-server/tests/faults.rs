@@ -1,5 +1,6 @@
 //! Killing, pausing and partitioning servers.
 
+use crate::builder;
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 use vivarium_client::{Acl, Client, ConnectSettings, CreateMode, OpenError, Reason};
@@ -19,7 +20,7 @@ async fn create(client: &Client, path: &str) {
 
 #[tokio::test]
 async fn a_killed_server_comes_back_with_its_data_on_its_port() {
-    let mut ensemble = Ensemble::start(3).await.unwrap();
+    let mut ensemble = builder(3).start().await.unwrap();
     let client = connect(&ensemble).await;
     create(&client, "/before").await;
     let killed = ensemble.leader().unwrap();
@@ -39,7 +40,7 @@ async fn a_killed_server_comes_back_with_its_data_on_its_port() {
 
 #[tokio::test]
 async fn a_paused_leader_is_replaced_and_follows_once_resumed() {
-    let builder = Ensemble::builder(3).tick(Duration::from_millis(50));
+    let builder = builder(3).tick(Duration::from_millis(50));
     let mut ensemble = builder.start().await.unwrap();
     let paused = ensemble.leader().unwrap();
     ensemble.pause(paused);
@@ -60,7 +61,7 @@ async fn a_paused_leader_is_replaced_and_follows_once_resumed() {
 
 #[tokio::test]
 async fn a_server_that_is_cut_off_has_no_quorum_until_it_is_healed() {
-    let mut ensemble = Ensemble::start(3).await.unwrap();
+    let mut ensemble = builder(3).start().await.unwrap();
     let isolated = ensemble.leader().unwrap();
     ensemble.cut_off(isolated);
     ensemble.serving().await.unwrap();
@@ -80,7 +81,7 @@ async fn a_server_that_is_cut_off_has_no_quorum_until_it_is_healed() {
 
 #[tokio::test]
 async fn a_leader_without_a_majority_neither_leads_nor_serves() {
-    let mut ensemble = Ensemble::start(3).await.unwrap();
+    let mut ensemble = builder(3).start().await.unwrap();
     for fault in [Ensemble::pause, Ensemble::cut_off, Ensemble::kill] {
         let leader = ensemble.leader().unwrap();
         let (one, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
@@ -102,7 +103,7 @@ async fn a_leader_without_a_majority_neither_leads_nor_serves() {
 
 #[tokio::test]
 async fn a_dead_server_neither_leads_nor_serves() {
-    let mut ensemble = Ensemble::start(1).await.unwrap();
+    let mut ensemble = builder(1).start().await.unwrap();
     ensemble
         .inspector(1)
         .unwrap()
@@ -114,7 +115,7 @@ async fn a_dead_server_neither_leads_nor_serves() {
 
 #[tokio::test]
 async fn a_paused_server_that_is_killed_applies_no_waiting_write() {
-    let mut ensemble = Ensemble::start(1).await.unwrap();
+    let mut ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
     // Holding the loop makes it read the write in the very batch that pauses.
     let ((hold, held), (release, released)) = (mpsc::channel(), mpsc::channel::<()>());
@@ -140,10 +141,14 @@ async fn a_stop_reports_a_failure_and_does_not_wait_for_a_file_operation_that_ha
     let (_release, released) = mpsc::channel::<()>();
     let released = Mutex::new(released);
     let hangs: shell_std::FileWriter = Arc::new(move |_| {
-        let _ = released.lock().unwrap().recv();
+        // Not for ever: a start that fails waits for this operation, and would hang the test.
+        let _ = released
+            .lock()
+            .unwrap()
+            .recv_timeout(Duration::from_secs(60));
         Ok(())
     });
-    let builder = Ensemble::builder(2).adjust(move |it| {
+    let builder = builder(2).adjust(move |it| {
         it.file_writer = (it.replica.config.me.0 == 1).then(|| Arc::clone(&hangs));
     });
     let mut ensemble = builder.start().await.unwrap();
@@ -152,5 +157,6 @@ async fn a_stop_reports_a_failure_and_does_not_wait_for_a_file_operation_that_ha
         .unwrap()
         .inspect(|_| panic!("on purpose"));
     ensemble.ended().await;
-    assert!(ensemble.stop().await.is_err());
+    let stopped = tokio::time::timeout(Duration::from_secs(20), ensemble.stop()).await;
+    assert!(stopped.expect("the stop does not wait").is_err());
 }

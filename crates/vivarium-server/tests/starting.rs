@@ -1,5 +1,6 @@
 //! Starting and stopping an ensemble, and cleaning up after it.
 
+use crate::builder;
 use std::net::TcpStream;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
@@ -8,6 +9,7 @@ use vivarium_server::{Ensemble, EnsembleError};
 
 #[tokio::test]
 async fn a_default_ensemble_serves_a_client() {
+    rlimit::increase_nofile_limit(u64::MAX).unwrap();
     let ensemble = Ensemble::start(3).await.unwrap();
     let client = Client::open(&ensemble.connect_string(), ConnectSettings::default()).await;
     assert!(client.unwrap().exists("/").await.unwrap().is_some());
@@ -17,7 +19,7 @@ async fn a_default_ensemble_serves_a_client() {
 fn an_ensemble_needs_no_runtime_and_leaves_nothing_behind() {
     let directory = Arc::new(Mutex::new(PathBuf::new()));
     let seen = Arc::clone(&directory);
-    let builder = Ensemble::builder(1).adjust(move |settings| {
+    let builder = builder(1).adjust(move |settings| {
         *seen.lock().unwrap() = settings.directories.data().to_path_buf();
     });
     let ensemble = builder.start_blocking().unwrap();
@@ -36,7 +38,7 @@ fn an_ensemble_needs_no_runtime_and_leaves_nothing_behind() {
 async fn a_data_dir_keeps_the_data_and_rejects_another_ensemble_size() {
     let home = tempfile::tempdir().unwrap();
     for round in 0..2 {
-        let builder = Ensemble::builder(3).data_dir(home.path());
+        let builder = builder(3).data_dir(home.path());
         let ensemble = builder.start().await.unwrap();
         let client = Client::open(&ensemble.connect_string(), ConnectSettings::default()).await;
         let client = client.unwrap();
@@ -48,7 +50,7 @@ async fn a_data_dir_keeps_the_data_and_rejects_another_ensemble_size() {
             created.await.unwrap();
         }
     }
-    let other = Ensemble::builder(5).data_dir(home.path()).start().await;
+    let other = builder(5).data_dir(home.path()).start().await;
     let other = other.unwrap_err();
     assert!(
         matches!(other, EnsembleError::OtherSize { servers: 3, .. }),
@@ -62,7 +64,7 @@ async fn a_start_that_fails_leaves_no_server_running() {
     let port = taken.local_addr().unwrap().port();
     let addresses = Arc::new(Mutex::new(Vec::new()));
     let seen = Arc::clone(&addresses);
-    let builder = Ensemble::builder(2).adjust(move |settings| {
+    let builder = builder(2).adjust(move |settings| {
         if settings.replica.config.me.0 == 2 {
             settings.client_address.set_port(port);
         } else {
@@ -78,7 +80,7 @@ async fn a_start_that_fails_leaves_no_server_running() {
 #[tokio::test]
 async fn ports_are_reported_outside_the_callers_runtime() {
     let (sender, ports) = tokio::sync::mpsc::channel(2);
-    let builder = Ensemble::builder(1).adjust(move |settings| {
+    let builder = builder(1).adjust(move |settings| {
         let sender = sender.clone();
         settings.events = Box::new(move |event| {
             if let shell_std::ServerEvent::Port(port, _) = event {

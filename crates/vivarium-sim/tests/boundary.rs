@@ -102,6 +102,7 @@ fn a_wake_up_from_another_thread_is_refused() {
     });
 }
 
+// Threads are found through `/proc`.
 #[test]
 #[cfg(target_os = "linux")]
 fn a_thread_that_outlasts_the_run_is_refused() {

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use vivarium_admin::HttpPorts;
 use vivarium_log::Log;
-use vivarium_server::{Builder, Ensemble, EnsembleError};
+use vivarium_server::{Builder, Ensemble, EnsembleError, is_served};
 
 /// Runs the ensemble until it is asked to stop.
 ///
@@ -88,9 +88,12 @@ pub fn dev_with(arguments: &DevArguments, has_tls: bool, log: Log) -> Result<(),
     })
 }
 
+const CONSOLE_PORT: u16 = 8_080;
+
 /// The usual admin port if it is free, or else any free port.
 fn console_port(arguments: &DevArguments) -> io::Result<u16> {
-    let usual = if arguments.client_port == 0 { 0 } else { 8_080 };
+    let is_any = arguments.client_port == 0 || is_served(CONSOLE_PORT);
+    let usual = if is_any { 0 } else { CONSOLE_PORT };
     let bind = |port| TcpListener::bind(("127.0.0.1", port));
     Ok(bind(usual).or_else(|_| bind(0))?.local_addr()?.port())
 }
@@ -191,5 +194,5 @@ fn configure(
             tls.encrypt(settings);
         }
     };
-    Ok(builder.tick(tick).adjust(adjust))
+    Ok(builder.avoiding_served_ports().tick(tick).adjust(adjust))
 }

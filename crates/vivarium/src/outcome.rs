@@ -91,6 +91,7 @@ impl From<EnsembleError> for ServeError {
             EnsembleError::Directory(error) => error.into(),
             EnsembleError::Failed(failure) => failure.into(),
             EnsembleError::System(error) => error.into(),
+            error @ EnsembleError::TooManyOpenFiles { .. } => io::Error::other(error).into(),
             EnsembleError::OtherSize { directory, servers } => ServeError::Arguments(format!(
                 "{} was created with --servers {servers}; use the same value, or choose another --data-dir",
                 directory.display()

@@ -308,6 +308,7 @@ fn a_dry_run_and_a_copy_leave_the_live_data_alone_and_everything_is_audited() {
     }
 }
 
+// It needs the `script` of util-linux.
 #[test]
 #[cfg(target_os = "linux")]
 fn a_terminal_is_asked_before_deletions_and_sees_progress() {
@@ -318,7 +319,7 @@ fn a_terminal_is_asked_before_deletions_and_sees_progress() {
     let file = text(&home.path().join("backup.viv"));
     assert_eq!(zk.run_admin("backup", &[&file]).0, Some(0));
     let restore = format!(
-        "{} restore {} {file}",
+        "'{}' restore {} '{file}'",
         env!("CARGO_BIN_EXE_vivarium"),
         zk.admin.join(" ")
     );

@@ -82,6 +82,23 @@ fn an_ensemble_keeps_its_size() {
 }
 
 #[test]
+fn dev_connects_to_its_peer_ports_and_replaces_those_that_answer() {
+    let home = TestDir::new();
+    let taken = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let [quorum, election] = taken.each_ref().map(|it| it.local_addr().unwrap().port());
+    let lines = format!(
+        "server.1=127.0.0.1:{quorum}:{election}\nserver.2=127.0.0.1:{quorum}:{election}\n\
+         server.3=127.0.0.1:{quorum}:{election}\n"
+    );
+    std::fs::write(home.path().join("dev.properties"), lines).unwrap();
+    dev(&home).0.stop();
+    for listener in taken {
+        listener.set_nonblocking(true).unwrap();
+        listener.accept().expect("dev has tried to connect");
+    }
+}
+
+#[test]
 fn dev_with_a_port_in_use_advises_free_ports() {
     let home = TestDir::new();
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -97,6 +114,9 @@ fn dev_with_a_port_in_use_advises_free_ports() {
     ];
     let error = expect_exit(1, &[&arguments[..], &[&port]].concat());
     assert!(error.contains("`--client-port 0`"), "{error}");
+    // On macOS, only a connection shows that a program serves the wildcard address.
+    taken.set_nonblocking(true).unwrap();
+    taken.accept().expect("dev has tried to connect");
     let mut dev = Process::start(&[&arguments[..], &["0"]].concat());
     dev.wait_for_stdout("connect string: ");
     dev.stop();

@@ -116,7 +116,13 @@ fn sigint_stops_a_server_that_zk_server_did_not_start() {
 #[test]
 fn zk_server_shows_a_tls_only_server() {
     let home = TestDir::new();
-    let store = concat!(env!("CARGO_MANIFEST_DIR"), "/../tls/tests/stores/zk9.pem");
+    // `CLIENT_JVMFLAGS` is split at spaces, which the repository's path may have.
+    let [store, other] = ["zk9.pem", "version-1-authority.pem"].map(|name| {
+        let stores = concat!(env!("CARGO_MANIFEST_DIR"), "/../tls/tests/stores");
+        let copy = home.path().join(name);
+        fs::copy(format!("{stores}/{name}"), &copy).unwrap();
+        copy.display().to_string()
+    });
     let [port] = free_ports();
     let settings = format!(
         "dataDir=DATA\nsecureClientPort={port}\nsecureClientPortAddress=127.0.0.1\n\
@@ -140,7 +146,6 @@ fn zk_server_shows_a_tls_only_server() {
     }
     // A certificate that is not trusted is reported as such, and does not make the server count as
     // dead.
-    let other = store.replace("zk9", "version-1-authority");
     let untrusted =
         format!("-Dzookeeper.client.secure=true -Dzookeeper.ssl.trustStore.location={other}");
     let variables = [

@@ -225,7 +225,6 @@ async fn the_admin_port_lists_tls_clients_separately() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn stalled_and_malformed_handshakes_do_not_affect_other_clients() {
-    rlimit::increase_nofile_limit(u64::MAX).unwrap();
     let home = TestDir::new();
     let mut server = serve(&home, "server.jks");
     let before = connect(&server).await;

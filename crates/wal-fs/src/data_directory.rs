@@ -66,10 +66,10 @@ pub enum DirectoryError {
     HoldsApacheData(PathBuf),
 }
 
-fn directory_advice(path: &Path, error: &io::Error) -> &'static str {
+fn directory_advice(path: &Path, error: &io::Error) -> String {
     use io::ErrorKind::{AlreadyExists, NotADirectory, NotFound};
     if matches!(error.kind(), NotFound | NotADirectory | AlreadyExists) {
-        return "check that the path names a directory, and that its disk is mounted";
+        return "check that the path names a directory, and that its disk is mounted".to_owned();
     }
     advice(path, error)
 }

@@ -10,9 +10,9 @@ pub(crate) use error::advice;
 use crate::allocation::{LARGE_SYNC_BYTES, SyncSizes};
 use crate::claim::Claim;
 use crate::data_directory::{DataDirectories, DirectoryError};
+use crate::descriptor_advice;
 use crate::locked_directory::Place;
 use crate::retry::pause;
-use error::lacks_descriptors;
 use own_files::OwnFiles;
 use rustix::fs::fstatvfs;
 use rustix::io::{Errno, pwritev, retry_on_intr};
@@ -140,7 +140,7 @@ impl FileDisk {
     fn open<T>(&self, mut try_once: impl FnMut() -> io::Result<T>) -> io::Result<T> {
         for _ in 0..DESCRIPTOR_ATTEMPTS {
             match try_once() {
-                Err(error) if lacks_descriptors(&error) && !self.is_stopping() => {
+                Err(error) if descriptor_advice(&error).is_some() && !self.is_stopping() => {
                     pause(DESCRIPTOR_RETRY_INTERVAL);
                 }
                 opened => return opened,

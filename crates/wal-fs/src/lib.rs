@@ -11,6 +11,7 @@
 mod allocation;
 mod claim;
 mod data_directory;
+mod descriptors;
 mod file_disk;
 mod locked_directory;
 mod log;
@@ -20,6 +21,7 @@ mod shared_log;
 mod threads;
 
 pub use data_directory::{DataDirectories, DirectoryError, WhenMissing, sync_parents};
+pub use descriptors::{descriptor_advice, with_descriptor_advice};
 pub use file_disk::{DiskError, FileDisk};
 pub use log::Log;
 pub use runner::{Attempt, DiskReport, SPACE_RETRY_INTERVAL, TaskRunner};

@@ -357,6 +357,7 @@ mod tests {
         }
     }
 
+    // It needs `/dev/full`.
     #[test]
     #[cfg(target_os = "linux")]
     fn every_lane_waits_for_space_and_removals_overtake_in_the_background() {

@@ -151,7 +151,15 @@ impl Builder {
     ///
     /// # Panics
     /// Outside a tokio runtime with I/O and timers enabled.
-    pub async fn start<M>(mut self) -> Result<Handle<M>, StartError>
+    pub async fn start<M>(self) -> Result<Handle<M>, StartError>
+    where
+        M: StateMachine<Command: Clone + Send, Reply: Send> + 'static,
+    {
+        let started = self.launch().await;
+        started.map_err(StartError::or_too_many_open_files)
+    }
+
+    async fn launch<M>(mut self) -> Result<Handle<M>, StartError>
     where
         M: StateMachine<Command: Clone + Send, Reply: Send> + 'static,
     {

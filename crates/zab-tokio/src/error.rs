@@ -4,7 +4,8 @@ use std::any::Any;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use wal_fs::{DirectoryError, DiskError};
+use wal_fs::wal::RecoveryError;
+use wal_fs::{DirectoryError, DiskError, descriptor_advice};
 use zab_node::{RequestError, ServerId, UnknownCommand};
 
 /// Why a call on a [`crate::Handle`] has no result.
@@ -118,4 +119,26 @@ pub enum StartError {
     /// The node stopped while it replayed its log.
     #[error(transparent)]
     Stopped(#[from] StopReason),
+    /// The process has no file descriptors left.
+    #[error("too many open files; {advice}")]
+    #[non_exhaustive]
+    TooManyOpenFiles {
+        /// The limit, and how to raise it.
+        advice: String,
+    },
+}
+
+impl StartError {
+    /// Any step of a start can be the one that finds no descriptor. Tests usually `unwrap` the
+    /// result, so the advice has to be in the `Debug` output too.
+    pub(crate) fn or_too_many_open_files(self) -> StartError {
+        let advice = if let StartError::Node(zab_node::StartError::Recovery(recovery)) = &self
+            && let RecoveryError::Disk { error, .. } = recovery
+        {
+            descriptor_advice(error)
+        } else {
+            descriptor_advice(&self)
+        };
+        advice.map_or(self, |advice| StartError::TooManyOpenFiles { advice })
+    }
 }

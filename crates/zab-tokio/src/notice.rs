@@ -7,7 +7,7 @@ use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tracing::subscriber::NoSubscriber;
-use wal_fs::DiskError;
+use wal_fs::{DiskError, with_descriptor_advice};
 use zab_node::{Instant, ServerId};
 
 /// Something that an operator may want to know. It displays as a line for a log.
@@ -64,9 +64,11 @@ impl fmt::Display for Notice {
                 "the members are now {members}; use this list for the node's next start"
             ),
             Notice::ConnectionFailed { peer, error } => {
+                let error = with_descriptor_advice(error);
                 write!(f, "the connection with {peer} failed: {error}")
             }
             Notice::AcceptFailed(error) => {
+                let error = with_descriptor_advice(error);
                 write!(f, "cannot accept a connection: {error}; retrying")
             }
             Notice::PeerTooSlow => f.write_str(

@@ -2,6 +2,8 @@
 
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::sync::Mutex;
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
@@ -38,20 +40,20 @@ pub(crate) type Node = Handle<List>;
 pub(crate) struct Cluster {
     pub(crate) home: TempDir,
     pub(crate) members: Members,
-    /// Bound but not listening. The system gives these ports to nobody else, even while their node
-    /// is down.
-    ports: Vec<[TcpSocket; 2]>,
+    ports: Vec<[Port; 2]>,
 }
 
 impl Cluster {
     pub(crate) fn new(voters: usize) -> Cluster {
-        let reserve = || {
-            let socket = TcpSocket::new_v4().unwrap();
-            socket.set_reuseaddr(true).unwrap();
-            socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
-            socket
-        };
-        let ports: Vec<_> = (0..=voters).map(|_| [reserve(), reserve()]).collect();
+        // Tests run at once, one for each core, and need more files than the usual limit.
+        rlimit::increase_nofile_limit(u64::MAX).unwrap();
+        Cluster::within_the_limit(voters)
+    }
+
+    /// Leaves the limit on open files as it is.
+    pub(crate) fn within_the_limit(voters: usize) -> Cluster {
+        let reserve = |_| [Port::reserve(), Port::reserve()];
+        let ports: Vec<_> = (0..=voters).map(reserve).collect();
         let members = (0..voters).map(|node| (id(node), address_of(&ports[node])));
         Cluster {
             home: tempfile::tempdir().unwrap(),
@@ -85,11 +87,38 @@ impl Cluster {
     }
 }
 
-fn address_of([quorum, election]: &[TcpSocket; 2]) -> MemberAddress {
+/// A port that no other test gets.
+struct Port {
+    number: u16,
+    /// Bound but not listening, so that the system gives the port to nobody else while its node is
+    /// down. `None` where the node could not bind it too, as on macOS.
+    _held: Option<TcpSocket>,
+}
+
+impl Port {
+    fn reserve() -> Port {
+        static RELEASED: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
+        let bind = |port: u16| {
+            let socket = TcpSocket::new_v4().unwrap();
+            socket.set_reuseaddr(true).unwrap();
+            socket.bind(([127, 0, 0, 1], port).into()).map(|()| socket)
+        };
+        loop {
+            let socket = bind(0).unwrap();
+            let number = socket.local_addr().unwrap().port();
+            let _held = bind(number).is_ok().then_some(socket);
+            if _held.is_some() || RELEASED.lock().unwrap().insert(number) {
+                return Port { number, _held };
+            }
+        }
+    }
+}
+
+fn address_of([quorum, election]: &[Port; 2]) -> MemberAddress {
     MemberAddress {
         host: "127.0.0.1".into(),
-        quorum_port: quorum.local_addr().unwrap().port(),
-        election_port: election.local_addr().unwrap().port(),
+        quorum_port: quorum.number,
+        election_port: election.number,
     }
 }
 

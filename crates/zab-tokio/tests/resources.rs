@@ -2,9 +2,10 @@
 
 use crate::cluster::{Cluster, Command, Node, Notices, leader, run, values};
 use rustix::process::{Resource, getrlimit, setrlimit};
+use std::fs::File;
 use std::net::TcpStream;
-use std::process;
 use std::time::Duration;
+use std::{iter, process};
 use zab_tokio::{Builder, Notice};
 
 const IS_ALONE: &str = "ZAB_TOKIO_TEST_IS_ALONE";
@@ -33,8 +34,9 @@ fn a_crowd_leaves_descriptors_for_the_log() {
     limit.current = Some(100);
     setrlimit(Resource::Nofile, limit).unwrap();
     run(async {
-        let cluster = Cluster::new(1);
+        let cluster = Cluster::within_the_limit(1);
         let nodes = cluster.start_all(|it| it).await;
+        assert_eq!(getrlimit(Resource::Nofile), limit);
         let address = ("127.0.0.1", cluster.address(0).quorum_port);
 
         // The crowd's own ends get numbers above the limit, as if they were in another process.
@@ -57,6 +59,7 @@ fn a_crowd_leaves_descriptors_for_the_log() {
             resume.send(()).unwrap();
         };
         tokio::join!(biased; busy, open_files).0.unwrap();
+        assert_eq!(getrlimit(Resource::Nofile), limit);
     });
 }
 
@@ -77,11 +80,13 @@ fn a_node_without_descriptors_warns_and_accepts_again_later() {
         let notice = notices
             .wait_for(|it| matches!(it, Notice::AcceptFailed(_)))
             .await;
+        let notice = notice.to_string();
+        assert_eq!(getrlimit(Resource::Nofile), none);
         setrlimit(Resource::Nofile, limit).unwrap();
+        assert!(notice.starts_with("cannot accept a connection: Too many open files"));
         assert!(
-            notice
-                .to_string()
-                .starts_with("cannot accept a connection: Too many open files")
+            notice.contains("only 0 files") && notice.contains("`ulimit -n`"),
+            "{notice}"
         );
 
         let new = cluster.builder(1).listen(cluster.address(1));
@@ -89,6 +94,34 @@ fn a_node_without_descriptors_warns_and_accepts_again_later() {
     });
 }
 
+#[test]
+fn a_start_without_descriptors_names_the_limit() {
+    if !is_alone(&[]) {
+        return;
+    }
+    let mut limit = getrlimit(Resource::Nofile);
+    limit.current = Some(100);
+    setrlimit(Resource::Nofile, limit).unwrap();
+    run(async {
+        let cluster = Cluster::within_the_limit(1);
+        let mut taken: Vec<_> = iter::from_fn(|| File::open("/dev/null").ok()).collect();
+        // Its ports, then its directory.
+        for _ in 0..3 {
+            let result: Result<Node, _> = cluster.builder(0).start().await;
+            let error = result.unwrap_err();
+            for text in [error.to_string(), format!("{error:?}")] {
+                assert!(
+                    text.contains("only 100 files") && text.contains("`ulimit -n`"),
+                    "{text}"
+                );
+            }
+            taken.pop();
+        }
+        assert_eq!(getrlimit(Resource::Nofile), limit);
+    });
+}
+
+// It reads the size of its address space from `/proc`.
 #[test]
 #[cfg(target_os = "linux")]
 fn a_start_fails_without_memory_for_its_thread() {
@@ -111,6 +144,7 @@ fn a_start_fails_without_memory_for_its_thread() {
     });
 }
 
+// It mounts a tmpfs in a user namespace.
 #[test]
 #[cfg(target_os = "linux")]
 fn on_a_full_disk_a_sole_voter_waits_and_others_stop() {

@@ -136,6 +136,7 @@ fn a_start_is_refused_before_the_import_and_after_apache_has_written_again() {
     }
 }
 
+// The import finds open files through `/proc`.
 #[test]
 #[cfg(target_os = "linux")]
 fn an_import_is_refused_while_the_log_is_open() {

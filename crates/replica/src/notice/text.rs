@@ -49,7 +49,7 @@ impl fmt::Display for Notice {
             Notice::ConnectionRefused { ip, open } => write!(
                 f,
                 "rejected a connection from {ip}, which already has {open} open; close some, or \
-                 raise maxClientCnxns, maxCnxns, vivarium.memoryLimit or the file descriptor limit"
+                 raise maxClientCnxns, maxCnxns, vivarium.memoryLimit or the file descriptor limit (ulimit -n)"
             ),
             Notice::Refused {
                 ip,

@@ -2,9 +2,9 @@
 
 use super::shells::{Owner, Server, Shell};
 use crate::support::settings::standalone;
-use crate::support::{connect_request, get_large, reserve_port, with_quorum_port};
+use crate::support::{ReservedPort, connect_request, get_large, reserve_port, with_quorum_port};
 use replica::{FileUpdate, ReconfigRules};
-use shell_core::{BoundPort, PeerListen, ServerEvent, ServerSettings};
+use shell_core::{PeerListen, ServerEvent, ServerSettings};
 use std::net::SocketAddr;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
@@ -271,7 +271,7 @@ pub(super) async fn an_inspector_reads_metrics(shell: Shell) {
 }
 
 /// The quorum, election and client ports of a member.
-pub(super) struct MemberPorts(pub(super) [BoundPort; 3]);
+pub(super) struct MemberPorts(pub(super) [ReservedPort; 3]);
 
 impl MemberPorts {
     pub(super) fn reserve() -> MemberPorts {
@@ -279,7 +279,7 @@ impl MemberPorts {
     }
 
     pub(super) fn line(&self, id: u64) -> String {
-        let [quorum, election, client] = self.0.each_ref().map(BoundPort::address);
+        let [quorum, election, client] = self.0.each_ref().map(ReservedPort::address);
         format!(
             "server.{id}={quorum}:{}:participant;{client}",
             election.port()
@@ -287,7 +287,7 @@ impl MemberPorts {
     }
 
     fn settings(&self, home: &std::path::Path, id: u64, lines: &str) -> ServerSettings {
-        let [quorum, election, client] = self.0.each_ref().map(BoundPort::address);
+        let [quorum, election, client] = self.0.each_ref().map(ReservedPort::address);
         let mut settings = standalone(home);
         settings.replica.config.me = ServerId(id);
         settings.replica.members = Membership::parse(lines).unwrap();

@@ -4,7 +4,7 @@ use super::plain_text::{MemberPorts, connect, create, inspect};
 use super::shells::{Server, Shell};
 use crate::support::{connect_request, mount_other_data};
 use replica::{Config, Need};
-use shell_core::{BoundPort, PeerListen, RecordTo, ServerSettings};
+use shell_core::{PeerListen, RecordTo, ServerSettings};
 use std::fs;
 use std::io::Write;
 use std::path::Path;
@@ -30,7 +30,7 @@ pub(super) fn member(
     directories: DataDirectories,
 ) -> ServerSettings {
     let lines: Vec<String> = (1..).zip(ports).map(|(id, own)| own.line(id)).collect();
-    let [quorum, election, client] = ports[id - 1].0.each_ref().map(BoundPort::address);
+    let [quorum, election, client] = ports[id - 1].0.each_ref().map(|port| port.address());
     let mut settings = as_in_the_readme(id, directories);
     settings.replica.members = Membership::parse(&lines.join("\n")).unwrap();
     settings.peer_listen = Some(PeerListen { quorum, election });

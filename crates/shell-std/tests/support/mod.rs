@@ -5,18 +5,42 @@ pub(crate) mod tls;
 
 use settings::standalone;
 use shell_core::{BoundPort, Listener, PeerListen, ServerSettings};
+use std::collections::BTreeSet;
 use std::fs;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 
-/// A free port. While this exists, only a server of this process can take it.
-pub(crate) fn reserve_port() -> BoundPort {
-    BoundPort::bind(Listener::Client, (Ipv4Addr::LOCALHOST, 0).into()).unwrap()
+/// A port that no other test gets.
+pub(crate) struct ReservedPort {
+    address: SocketAddr,
+    /// Bound but not listening, so that only a server of this process can take the port. `None`
+    /// where that server could not bind it too, as on macOS.
+    _held: Option<BoundPort>,
+}
+
+impl ReservedPort {
+    pub(crate) fn address(&self) -> SocketAddr {
+        self.address
+    }
+}
+
+pub(crate) fn reserve_port() -> ReservedPort {
+    static RELEASED: Mutex<BTreeSet<SocketAddr>> = Mutex::new(BTreeSet::new());
+    let bind = |address| BoundPort::bind(Listener::Client, address);
+    loop {
+        let bound = bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
+        let address = bound.address();
+        let _held = bind(address).is_ok().then_some(bound);
+        if _held.is_some() || RELEASED.lock().unwrap().insert(address) {
+            return ReservedPort { address, _held };
+        }
+    }
 }
 
 /// A standalone server that listens on this quorum port, and requires other servers to
 /// authenticate.
-pub(crate) fn with_quorum_port(home: &Path, quorum: &BoundPort) -> ServerSettings {
+pub(crate) fn with_quorum_port(home: &Path, quorum: &ReservedPort) -> ServerSettings {
     let mut settings = standalone(home);
     settings.peer_listen = Some(PeerListen {
         quorum: quorum.address(),

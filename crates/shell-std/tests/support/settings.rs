@@ -1,7 +1,6 @@
 //! The settings of a standalone server.
 
 use replica::{Config, FourLetterWords};
-use rustix::process::{Resource, getrlimit, setrlimit};
 use shell_core::ServerSettings;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -14,9 +13,7 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) fn standalone(home: &Path) -> ServerSettings {
     // The tests share one process, and some open thousands of connections.
-    let mut limit = getrlimit(Resource::Nofile);
-    limit.current = limit.maximum;
-    setrlimit(Resource::Nofile, limit).unwrap();
+    rlimit::increase_nofile_limit(u64::MAX).unwrap();
     let directories = DataDirectories::open(home, home, WhenMissing::Create).unwrap();
     let mut settings = ServerSettings::new(config(), directories);
     settings.client_address = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));

@@ -28,6 +28,8 @@ pub(crate) struct TestDir {
 
 impl TestDir {
     pub(crate) fn new() -> TestDir {
+        // Tests run at once, one for each core, and some open hundreds of connections.
+        rlimit::increase_nofile_limit(u64::MAX).unwrap();
         TestDir {
             directory: tempfile::tempdir().unwrap(),
         }

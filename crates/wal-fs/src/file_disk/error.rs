@@ -1,5 +1,6 @@
 //! Failed file operations, with advice for the operator.
 
+use crate::descriptor_advice;
 use rustix::fs::statvfs;
 use rustix::io::Errno;
 use std::io;
@@ -52,29 +53,21 @@ fn lacks_inodes(path: &Path) -> bool {
     system.is_some_and(|it| it.f_files > 0 && it.f_favail == 0 && it.f_bavail > 0)
 }
 
-/// Whether the process, or the system, has no descriptor left.
-pub(super) fn lacks_descriptors(error: &io::Error) -> bool {
-    let lacks = [Errno::MFILE, Errno::NFILE].map(Errno::raw_os_error);
-    error
-        .raw_os_error()
-        .is_some_and(|code| lacks.contains(&code))
-}
-
 /// What an operator can do about a failure at `path`.
-pub(crate) fn advice(path: &Path, error: &io::Error) -> &'static str {
-    if error.kind() == io::ErrorKind::StorageFull && lacks_inodes(path) {
-        return "the file system has no free inodes (df -i): delete other programs' files, then \
-                start the server again";
+pub(crate) fn advice(path: &Path, error: &io::Error) -> String {
+    if let Some(advice) = descriptor_advice(error) {
+        return format!("{advice}, then start the server again");
     }
-    if error.raw_os_error() == Some(Errno::IO.raw_os_error()) {
-        return "the disk reported an error: check it and the system log, then start the server again";
-    }
-    if lacks_descriptors(error) {
-        return "too many files and sockets are open: raise the limit (LimitNOFILE, ulimit -Hn), then \
-                start the server again";
-    }
-    let known = ADVICE.iter().find(|(kind, _)| *kind == error.kind());
-    known.map_or(ADVICE_OTHERWISE, |(_, advice)| advice)
+    let advice = if error.kind() == io::ErrorKind::StorageFull && lacks_inodes(path) {
+        "the file system has no free inodes (df -i): delete other programs' files, then start the \
+         server again"
+    } else if error.raw_os_error() == Some(Errno::IO.raw_os_error()) {
+        "the disk reported an error: check it and the system log, then start the server again"
+    } else {
+        let known = ADVICE.iter().find(|(kind, _)| *kind == error.kind());
+        known.map_or(ADVICE_OTHERWISE, |(_, advice)| advice)
+    };
+    advice.to_owned()
 }
 
 const ADVICE: [(io::ErrorKind, &str); 7] = [
