@@ -19,14 +19,8 @@ concurrency:
 jobs:
   test:
     if: github.event_name == 'push' || github.event_name == 'pull_request'
-    strategy:
-      fail-fast: false
-      matrix:
-        os: [ubuntu-latest, macos-latest]
-    runs-on: ${{ matrix.os }}
+    runs-on: ubuntu-latest
     timeout-minutes: 45
-    # Remove this line once the job has passed on macOS.
-    continue-on-error: ${{ matrix.os == 'macos-latest' }}
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install
@@ -77,6 +71,45 @@ jobs:
             run: cargo --locked xtask simulate sweep --jobs $(nproc)
     runs-on: ubuntu-latest
     timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install
+      - uses: Swatinem/rust-cache@v2
+        with:
+          key: ${{ matrix.name }}
+      - run: ${{ matrix.run }}
+
+  # A seed must give the same run everywhere.
+  platforms:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - name: golden-arm64
+            os: ubuntu-24.04-arm
+            run: cargo --locked xtask simulate golden
+          - name: golden-windows
+            os: windows-latest
+            run: cargo --locked xtask simulate golden
+          - name: golden-macos
+            os: macos-latest
+            run: cargo --locked xtask simulate golden
+          - name: golden-32-bits
+            os: ubuntu-latest
+            run: |
+              sudo apt-get update -qq && sudo apt-get install -qq gcc-multilib
+              rustup target add i686-unknown-linux-gnu
+              CARGO_BUILD_TARGET=i686-unknown-linux-gnu cargo --locked xtask simulate golden
+          - name: properties-windows
+            os: windows-latest
+            run: "cargo --locked xtask test -p vivarium-sim --only consistency::"
+          - name: tests-macos
+            os: macos-latest
+            run: cargo --locked xtask test
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install

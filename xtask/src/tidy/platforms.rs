@@ -1,4 +1,4 @@
-//! Type-checks the code for platforms that CI does not run.
+//! Type-checks the code for platforms that CI runs at most once a night.
 
 use super::{Findings, PURE};
 use anyhow::Result;
