@@ -6,8 +6,10 @@ use replica::PeerPort;
 use shell_std::{BindError, BoundPort, Listener, SpawnError};
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
+use tokio::net::TcpSocket;
 use zk_types::{ServerId, ServerLine};
 
 type QuorumAndElection = (u16, u16);
@@ -139,15 +141,23 @@ impl Ports {
 /// fixed, so that ensembles on one machine do not collide.
 fn preferred(first_client_port: Option<u16>, index: u16) -> QuorumAndElection {
     match first_client_port {
-        None => (
-            rand::random_range(20_000..26_000),
-            rand::random_range(26_000..32_000),
-        ),
+        None => (unbound_in(20_000..26_000), unbound_in(26_000..32_000)),
         Some(first) => (
             27_000 + first % 1_000 + index,
             28_000 + first % 1_000 + index,
         ),
     }
+}
+
+/// A random port that no socket has, or else 0. [`reserve`] cannot tell, because on Linux two
+/// ensembles can both reserve a port as long as neither listens.
+fn unbound_in(range: Range<u16>) -> u16 {
+    let is_unbound = |port: &u16| {
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, *port));
+        TcpSocket::new_v4().is_ok_and(|exclusive| exclusive.bind(address).is_ok())
+    };
+    let mut draws = (0..10).map(|_| rand::random_range(range.clone()));
+    draws.find(is_unbound).unwrap_or(0)
 }
 
 /// The wanted port, or a free port if `wanted` is 0 or in use.
@@ -218,6 +228,14 @@ mod tests {
                 assert!(!clients.contains(&quorum) && !clients.contains(&election));
             }
         }
+    }
+
+    #[test]
+    fn a_port_that_another_ensemble_has_reserved_is_not_drawn() {
+        let reserved = bind(0).unwrap();
+        let port = reserved.address().port();
+        assert_eq!(unbound_in(port..port + 1), 0);
+        assert!((20_000..26_000).contains(&unbound_in(20_000..26_000)));
     }
 
     #[test]
