@@ -9,9 +9,11 @@ fn recorded(seed: u64, profile: Profile) -> Script {
 
 #[test]
 fn a_recorded_script_is_the_same_run() {
-    let scripted = |profile: &Profile| !matches!(profile, Profile::Recipes | Profile::Operator);
-    for profile in Profile::ALL.into_iter().filter(scripted) {
-        let is_cheap = matches!(profile, Profile::Lite | Profile::Focus);
+    for profile in Profile::ALL
+        .into_iter()
+        .filter(|it| *it != Profile::Recipes)
+    {
+        let is_cheap = matches!(profile, Profile::Lite | Profile::Focus | Profile::Operator);
         let seeds = if is_cheap { 4 } else { 1 };
         for seed in 0..seeds {
             let (mut report, script) = sim::record(&options(seed, profile));

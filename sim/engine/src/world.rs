@@ -404,7 +404,14 @@ impl World {
     /// Lets the operator react to the last event.
     fn operate(&mut self) -> Result<(), Violation> {
         self.operator.act(lend!(self))?;
-        self.run_effects()?;
+        if !self.env.effects.is_empty() {
+            // The operator acts again when a script is played, so the script must not have its
+            // requests and faults too.
+            let recorded = (self.ops.clone(), self.injector.log.clone());
+            let done = self.run_effects();
+            (self.ops, self.injector.log) = recorded;
+            done?;
+        }
         let mut bound = Bound::default();
         loop {
             bound.step();
