@@ -19,7 +19,7 @@ mod timeouts;
 
 use self::disk_wait::DiskWait;
 use self::flow_control::Dials;
-use self::link::{ClosedBy, Link};
+use self::link::{ClosedBy, Link, Stage};
 use self::processes::Processes;
 use self::timeouts::Stall;
 use crate::ledger::Ledger;
@@ -252,7 +252,11 @@ impl Links {
             PeerMessage::SyncDone { serial } => self.check_sync(link, *serial, quorums)?,
             _ => {}
         }
-        self.links[index].record(message, self.now, order);
+        let link = &mut self.links[index];
+        if link.stage < Stage::CatchingUp {
+            link.began_as_voter = quorums.had_vote(self.server, peer);
+        }
+        link.record(message, self.now, order);
         Ok(())
     }
 

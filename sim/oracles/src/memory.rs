@@ -177,15 +177,16 @@ pub(crate) fn check_watch_share(taps: &[Tap], settings: &Settings) -> Result<(),
                 continue;
             }
             Rule::MemoryShare.checked();
-            watched += bytes;
-            if let Request::SetWatches(_) = exchange.request {
-                restored += bytes;
-            }
+            // The request that exceeds the pool may be answered before its client is disconnected.
             let max = limit / 4 + restored.min(limit / 8);
             if watched > max {
                 return violation(format!(
-                    "one connection has {watched} bytes of watches; the pool has room for {max}"
+                    "one connection adds to its {watched} bytes of watches; the pool has room for {max}"
                 ));
+            }
+            watched += bytes;
+            if let Request::SetWatches(_) = exchange.request {
+                restored += bytes;
             }
         }
     }

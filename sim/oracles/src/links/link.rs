@@ -67,6 +67,8 @@ pub(super) struct Link {
     /// The server's commit point before the learner last reported its position.
     pub(super) committed_before_plan: u64,
     pub(super) has_epoch: bool,
+    /// Whether the learner had a vote when it was sent its first record.
+    pub(super) began_as_voter: bool,
     /// Whether FOLLOWERINFO may have had to wait for a callback. The learner's silence then begins
     /// with the reply.
     pub(super) may_be_held: bool,

@@ -25,7 +25,7 @@ impl Links {
                 if link.stage == Stage::Serving {
                     self.check_stream(link, zab, quorums)?;
                 } else {
-                    self.check_synchronisation(link)?;
+                    self.check_synchronisation(link, zab, quorums)?;
                 }
                 self.check_pings(link)?;
             }
@@ -81,12 +81,23 @@ impl Links {
     }
 
     /// Otherwise a server could stall a learner, and then drop it for being slow.
-    fn check_synchronisation(&self, link: &Link) -> Result<(), Violation> {
+    fn check_synchronisation(
+        &self,
+        link: &Link,
+        zab: &Summary,
+        quorums: &QuorumModel,
+    ) -> Result<(), Violation> {
         let awaits_pong = link.answered_ping.round < link.last_ping.round;
+        // A voter's NEWLEADER follows the whole log, but once it has lost its vote, it may only be
+        // sent committed records.
+        let awaits_commit = link.began_as_voter
+            && !self.votes(link, quorums)
+            && (zab.committed.0..zab.last.0).contains(&link.sent);
         let owed = if link.stage == Stage::Synchronised {
             Some("UPTODATE")
         } else {
-            (link.stage == Stage::CatchingUp && !awaits_pong).then_some("records or NEWLEADER")
+            let is_due = link.stage == Stage::CatchingUp && !awaits_pong && !awaits_commit;
+            is_due.then_some("records or NEWLEADER")
         };
         self.require(Rule::PromptBroadcast, owed.is_none(), || {
             format!("owes {} {}", link.name(), owed.unwrap_or_default())
@@ -104,8 +115,7 @@ impl Links {
         if !self.leads() && !link.held_back.front().is_some_and(is_overdue) {
             return Ok(());
         }
-        let votes =
-            self.leads() && quorums.voters(quorums.known(self.server)) & bit(link.peer) != 0;
+        let votes = self.votes(link, quorums);
         let must_send_upto = if votes { zab.last.0 } else { zab.committed.0 };
         let is_paced = link.unacked_bytes >= self.limits.link_window_bytes
             && link.answered_ping.round < link.last_ping.round;
@@ -123,6 +133,10 @@ impl Links {
                 zxid_name(zab.committed.0)
             )
         })
+    }
+
+    fn votes(&self, link: &Link, quorums: &QuorumModel) -> bool {
+        self.leads() && quorums.voters(quorums.known(self.server)) & bit(link.peer) != 0
     }
 
     fn check_pings(&self, link: &Link) -> Result<(), Violation> {

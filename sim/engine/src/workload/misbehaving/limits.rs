@@ -15,8 +15,8 @@ const HUGE_BYTES: usize = 1_000_000;
 /// In a run with little memory, this many of the longest frames exceed the pool's room for watches
 /// or input.
 const FILLING_FRAMES: usize = 18;
-/// This many also exceed its reserve for restored watches.
-const RESTORED_FRAMES: usize = 26;
+/// This many also exceed its reserve for restored watches, with one to spare.
+const RESTORED_FRAMES: usize = 27;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LimitTest {
