@@ -2,8 +2,8 @@
 //! rarely reaches.
 
 use crate::{
-    behaviour, corruption, crash, log_end, not_whole, retention, scrub, standalone, unreadable,
-    volume,
+    behaviour, corruption, crash, exhaustive, log_end, not_whole, retention, scrub, standalone,
+    unreadable, volume,
 };
 use std::panic::catch_unwind;
 
@@ -32,6 +32,10 @@ fn mutants_of_claims_are_found() {
 
 #[test]
 fn mutants_of_recovery_are_found() {
+    assert_killed(
+        &["outdated-manifest-trusted"],
+        &[exhaustive::every_small_directory_survives_every_damage],
+    );
     assert_killed(
         &["lost-log-makes-a-sole-voter"],
         &[not_whole::a_log_that_was_set_aside_does_not_open_alone_without_its_promise],
