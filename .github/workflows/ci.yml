@@ -65,6 +65,10 @@ jobs:
           # Each mutant has its turn every two weeks.
           - name: mutants
             run: cargo --locked xtask simulate mutants --seconds 300 --share $(($(date +%s) / 86400 % 14 + 1))/14
+          - name: explore
+            run: cargo --locked xtask simulate explore && cargo --locked xtask simulate explore --mutant all
+          - name: small-logs
+            run: WAL_STEPS=7 WAL_PAIR_STEPS=4 cargo --locked xtask test -p wal --only exhaustive
           - name: coverage
             run: rustup component add llvm-tools && cargo --locked xtask simulate coverage
           - name: sweep

@@ -16,7 +16,8 @@ A scope is a starting state and a few faults. Most scopes stop at a limit, so th
 Usage: cargo xtask simulate explore [--scope NAME] [--mutant NAME]
 
   --scope NAME   One scope, such as `broadcast` or `deposed/wipe+sync`; a prepared state with
-                 all pairs of faults, such as `deposed`; `quick`; or `all` (the default)
+                 all pairs of faults, such as `deposed`; `other-history`; `quick`; or `all`
+                 (the default)
   --mutant NAME  Turn on a deliberate bug of zab-core, or with `all` each that is in scope
 
 A violation is printed as a script, and the exit code is 10.";
@@ -37,6 +38,23 @@ fn scope_names() -> Vec<String> {
             let seconds = of_kind("fault ").skip(index);
             names.extend(seconds.map(|second| format!("{state}/{first}+{second}")));
         }
+    }
+    for (group, parts) in of_kind("product ").filter_map(|it| it.split_once('/')) {
+        names.push(group.to_owned());
+        let parts = parts.split(':').map(|part| part.split(','));
+        let products = parts.fold(vec![Vec::new()], |products, choices| {
+            let longer = choices.flat_map(|it| {
+                products
+                    .iter()
+                    .map(move |start| [start, &[it][..]].concat())
+            });
+            longer.collect()
+        });
+        names.extend(
+            products
+                .iter()
+                .map(|it| format!("{group}/{}", it.join(":"))),
+        );
     }
     names
 }
@@ -96,6 +114,18 @@ fn build() -> Result<PathBuf> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn generated_scopes_have_names() {
+        let names = scope_names();
+        for name in [
+            "deposed/wipe+sync",
+            "other-history",
+            "other-history/fork::ww:looking",
+        ] {
+            assert!(names.contains(&name.to_owned()), "{name}");
+        }
+    }
 
     #[test]
     fn only_a_mutant_of_zab_core_is_accepted() {

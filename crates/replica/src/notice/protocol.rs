@@ -44,7 +44,7 @@ pub(super) fn describe(f: &mut fmt::Formatter<'_>, note: &Note) -> fmt::Result {
         ),
         Note::Contradiction { with } => write!(
             f,
-            "this server's history conflicts with that of server {with}, so one of them lost \
+            "this server's history conflicts with that of server {with}, so one of them lacks \
              acknowledged data; copy both data directories before you change anything"
         ),
         Note::LearnerLost { learner, why, .. } => {

@@ -141,6 +141,10 @@ const KILLERS: &[(&str, fn())] = &[
         own_line::the_advice_after_a_majority_ran_alone_keeps_the_newest_write,
     ),
     (
+        "nonce-checked-only-in-the-handshake",
+        own_line::a_member_with_writes_of_its_own_keeps_them_if_it_returns_during_an_election,
+    ),
+    (
         "standalone-run-outlasts-growth",
         own_line::a_sole_voter_grows_with_restarts_between_any_steps,
     ),

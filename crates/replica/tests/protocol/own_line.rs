@@ -6,6 +6,7 @@ use crate::stale_members::membership;
 use crate::support::*;
 use replica::{Need, Notice};
 use wal::Wal;
+use zab_core::Role;
 use zk_types::{ServerId, Standing};
 
 /// Three stopped members. Server 1 has missed `/last`.
@@ -174,6 +175,48 @@ pub(crate) fn the_advice_after_a_majority_ran_alone_keeps_the_newest_write() {
     (0..3).for_each(|index| ensemble.stop_server(index));
     start_alone(&mut ensemble, 0);
     (0..3).for_each(|index| start_as_member(&mut ensemble, index));
+    assert_all_vote_and_have(&mut ensemble, "/last");
+}
+
+/// It connects too late to win the election, and before the leader has an epoch to compare.
+#[test]
+pub(crate) fn a_member_with_writes_of_its_own_keeps_them_if_it_returns_during_an_election() {
+    let mut ensemble = Ensemble::start_growing(3, 3, NO_SNAPSHOTS, 1);
+    let mut client = connect(&mut ensemble, 2);
+    write(&mut ensemble, 2, &mut client, "/last");
+    (0..3).for_each(|index| ensemble.stop_server(index));
+    // With an old session, the write is the run's only record, so nothing stores its commit.
+    ensemble.set_members(2, membership(&[], &[]));
+    ensemble.start_server(2);
+    let resumed = ensemble.connect(2, client.session, &client.password);
+    write(&mut ensemble, 2, &mut resumed.unwrap(), "/alone");
+    ensemble.stop_server(2);
+
+    (0..2).for_each(|index| ensemble.launch_server(index));
+    ensemble.set_hung(Some(1));
+    ensemble.advance(TICK);
+    let candidate = ensemble.replica(1).summary().role;
+    assert!(matches!(candidate, Role::LeadingPrepare { epoch: Some(_) }));
+    ensemble.set_members(2, membership(&[1, 2, 3], &[]));
+    ensemble.start_server(2);
+    ensemble.advance(TICK);
+    let leader = ServerId(2);
+    assert_eq!(
+        ensemble.replica(2).summary().role,
+        Role::FollowingPrepare { leader }
+    );
+    ensemble.set_hung(None);
+    ensemble.advance(TICK * 10);
+    assert!((0..2).all(|index| ensemble.replica(index).is_serving()));
+    let need = ensemble.replica(2).waiting().map(|it| it.need);
+    assert!(matches!(need, Some(Need::History { .. })), "{need:?}");
+
+    start_with(&mut ensemble, 2, &[]);
+    assert!(ensemble.replica(2).tree().stat("/alone").is_some());
+    // The advice: give up one side's data.
+    ensemble.stop_server(2);
+    *ensemble.disk(2) = MemoryDisk::default();
+    start_as_member(&mut ensemble, 2);
     assert_all_vote_and_have(&mut ensemble, "/last");
 }
 

@@ -92,14 +92,7 @@ impl Leader {
     ) -> Result<Next, ()> {
         let may_send = self.learners.on_pong(now, link, round)?;
         self.begin_round_for_syncs(cx);
-        if self
-            .learners
-            .by_link
-            .values()
-            .any(Learner::awaits_confirmation)
-        {
-            self.send_epoch_to_all(cx, now);
-        }
+        self.send_confirmed_epochs(cx, now);
         if may_send {
             return Ok(self.catch_up(cx, now, link));
         }

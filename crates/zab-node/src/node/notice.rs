@@ -337,7 +337,7 @@ fn describe(note: &Note, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         ),
         Note::Contradiction { with } => write!(
             f,
-            "this node's history conflicts with that of node {with}, so one of them lost committed commands; copy both \
+            "this node's history conflicts with that of node {with}, so one of them lacks committed commands; copy both \
              directories before you change anything"
         ),
         Note::StartedOver => f.write_str(

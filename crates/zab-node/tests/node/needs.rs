@@ -230,7 +230,7 @@ fn a_node_that_has_lost_its_disk_serves_before_it_has_its_vote_back() {
     let mut network = without(&[1]);
     network.disks.remove(&1);
     network.start(1, |_| ());
-    network.cut_off.insert(2);
+    network.hung.insert(2);
     network.run_for(900);
     let node = &network.nodes[&1];
     let waiting = node.waiting().unwrap();
@@ -242,7 +242,7 @@ fn a_node_that_has_lost_its_disk_serves_before_it_has_its_vote_back() {
         Notice::Waiting(waiting).to_string(),
         "no vote; this node has lost data, and votes again once enough members with data run"
     );
-    network.cut_off.clear();
+    network.hung.clear();
     network.kill(2);
     network.start(2, |_| ());
     network.run_for(5_000);

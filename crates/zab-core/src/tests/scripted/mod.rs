@@ -1,6 +1,7 @@
 //! Tests of a single server, in which the test plays its peers and its disk.
 
 mod allowance;
+mod amnesiacs;
 mod at_follower;
 mod at_leader;
 mod batches;
