@@ -331,7 +331,10 @@ impl Links {
                 (self.role, self.role_since) = (role, self.now);
                 (self.no_quorum_since, self.no_joint_quorum_since) = (None, None);
                 (self.synchronising_since, self.stall) = (None, None);
-                self.pinned_bytes_max = 0;
+                // A learner that has left before the epoch was established may still come back.
+                if !matches!(role, Role::Leading { .. }) {
+                    self.pinned_bytes_max = 0;
+                }
                 self.dials = SortedMap::new();
             }
             Notice::Protocol(Note::LockedOut { learner })
