@@ -110,8 +110,9 @@ impl WatchedEvent {
     /// caller must read its znodes again.
     ///
     /// After a reconnect, a Vivarium server replays the missed events, and there is a gap only if
-    /// its history does not reach back far enough. Apache's servers replay nothing, so every
-    /// reconnect to one is followed by a gap.
+    /// its history does not reach back far enough, or if a client with more than 128 kB of watched
+    /// paths is sent a change twice. Apache's servers replay nothing, so every reconnect to one is
+    /// followed by a gap.
     #[must_use]
     pub fn is_gap(&self) -> bool {
         self.kind == EventKind::None && self.zxid.is_some()

@@ -1,7 +1,7 @@
 //! Delivers each event of a persistent watch exactly once, although a server replays events after a
 //! reconnect.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use zk_proto::EventKind;
@@ -25,6 +25,8 @@ pub(crate) struct Replay {
     /// The events of a replay in progress. They are held back, because a replay that is cut off
     /// starts over.
     buffered: Option<Vec<Event>>,
+    /// Whether the watches are being restored with several requests.
+    pub(crate) is_split: bool,
 }
 
 impl Replay {
@@ -68,6 +70,23 @@ impl Replay {
         if !self.is_in_progress() && self.partial_txn.is_some_and(|last| last <= zxid) {
             *self = Replay::default();
         }
+    }
+
+    /// A server replays each request by itself, so it sends a change twice if watches in two
+    /// requests match it. The copies look like a transaction that changed one znode twice, and the
+    /// order is lost too. Keeps the last copy, and returns whether the caller must report a gap.
+    pub(crate) fn drop_repeats(&mut self) -> bool {
+        let Some(events) = self.buffered.as_mut().filter(|_| self.is_split) else {
+            return false;
+        };
+        let count = events.len();
+        let mut seen = BTreeSet::new();
+        events.reverse();
+        events.retain(|event| {
+            event.zxid.is_none() || seen.insert((event.zxid, event.kind.code(), event.path.clone()))
+        });
+        events.reverse();
+        events.len() < count
     }
 
     /// Ends a replay, and returns its events without those that were delivered on an earlier

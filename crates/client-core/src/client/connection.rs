@@ -127,6 +127,7 @@ impl Client {
             .watches
             .batches(from.0.cast_signed(), self.config.frame_bytes_max);
         let last = batches.len();
+        self.session.replay.is_split = last > 1;
         let requests: Vec<Queued> = batches
             .into_iter()
             .enumerate()

@@ -193,10 +193,11 @@ impl Client {
     /// there is one.
     pub(super) fn on_rearmed(&mut self, now: Instant) {
         let since = self.session.rearm_from.take();
+        let had_repeats = self.session.replay.drop_repeats();
         let mut events = self.session.replay.finish();
         let count = events.len();
         events.retain(|event| event.path != SetWatches::GAP_PATH);
-        if events.len() < count {
+        if events.len() < count || had_repeats {
             let fired = Fired {
                 listeners: self.watches.persistent_listeners(),
                 ended: Vec::new(),
