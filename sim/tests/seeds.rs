@@ -103,6 +103,23 @@ fn faults_hit_everything_that_they_are_aimed_at() {
     assert!(is_covered, "no run had a {missed:?}");
 }
 
+#[cfg(mutants)]
+#[test]
+fn each_fault_strikes_each_step_of_a_session() {
+    let mut missed = xtask::probes::in_sources().unwrap();
+    missed.retain(|name, _| name.contains("-in-session-"));
+    assert_eq!(missed.len(), 15);
+    let settings = |seed| sim_script::settings::Settings::draw(seed, Profile::Focus);
+    let mut aimed = (0..2_000).filter(|seed| !settings(*seed).session_targets.is_empty());
+    let is_covered = aimed.any(|seed| {
+        sim::run(&options(seed, Profile::Focus));
+        let reached = sim::take_reached();
+        missed.retain(|name, _| !reached.contains(name.as_str()));
+        missed.is_empty()
+    });
+    assert!(is_covered, "no run had a {missed:?}");
+}
+
 #[test]
 fn recipes_pass() {
     // Scenarios cannot run recipes. In this seed, a client still has a half-open connection when

@@ -58,6 +58,8 @@ pub struct Client {
     session: Session,
     pending: PendingRequests,
     watches: Watches,
+    /// The most watches that one request restores.
+    watch_batch_max: usize,
     decoder: FrameDecoder,
     state: ConnectionState,
     closing: Closing,
@@ -125,6 +127,7 @@ impl Client {
             session,
             pending: PendingRequests::new(),
             watches: Watches::default(),
+            watch_batch_max: usize::MAX,
             state: ConnectionState::Connecting,
             closing: Closing::No,
             sasl_exchange: None,

@@ -197,24 +197,28 @@ impl Watches {
     }
 
     /// `SetWatches` requests for all watches, each of about [`BATCH_BYTES_MAX`], or less if frames
-    /// are limited to less.
+    /// are limited to less, and with at most `paths_max` watches.
     pub(crate) fn batches(
         &self,
         relative_zxid: i64,
         frame_bytes_max: usize,
+        paths_max: usize,
     ) -> Vec<SetWatches<'_>> {
         // This leaves room for the length prefixes, and for the path that fills a batch.
         let bytes_max = BATCH_BYTES_MAX.min(frame_bytes_max / 4);
         let mut batches = Vec::new();
         let mut batch = empty(relative_zxid);
         let mut bytes = 0;
+        let mut paths = 0;
         for table in Table::ALL {
             for path in self.tables[table.index()].keys() {
                 table.list_of(&mut batch).push(Cow::Borrowed(path));
                 bytes += path.len();
-                if bytes > bytes_max {
+                paths += 1;
+                if bytes > bytes_max || paths >= paths_max {
                     batches.push(core::mem::replace(&mut batch, empty(relative_zxid)));
                     bytes = 0;
+                    paths = 0;
                 }
             }
         }

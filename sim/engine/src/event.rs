@@ -1,7 +1,7 @@
 //! The events in the queue of a run.
 
 use sim_core::internal::{ConnNumber, Named, NetEvent};
-use sim_script::fault::Fault;
+use sim_script::fault::{Fault, SessionStep};
 use zk_types::Epoch;
 
 #[derive(Clone, Debug)]
@@ -30,6 +30,8 @@ pub(crate) enum Event {
     DrawFault,
     /// A later fault of an incident that has begun.
     FollowUp(Box<Fault>),
+    /// The nemesis strikes this client's session, if it is still at this step.
+    StrikeSession(usize, SessionStep),
     /// The nemesis suggests a leader.
     Suggest,
     /// An operator changes addresses.
@@ -52,6 +54,7 @@ impl Named for Event {
         match self {
             Event::DrawFault
             | Event::FollowUp(_)
+            | Event::StrikeSession(..)
             | Event::ChangeAddresses
             | Event::Suggest
             | Event::SendProbes

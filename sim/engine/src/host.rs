@@ -44,7 +44,7 @@ use crate::net::AddressChanges;
 use crate::net::Net;
 use crate::panics;
 use crate::playback::Playback;
-use replica::{Config, ConnId, PeerKerberosAnswer, PeerKerberosToken, Replica};
+use replica::{Config, ConnId, PeerKerberosAnswer, Replica};
 use sim_core::internal::{
     Clock, ConnNumber, Domain, Micros, Noise, Queue, Rng, SECOND, Side, SimDisk, SocketEvent,
 };
@@ -162,8 +162,8 @@ pub(crate) struct Host {
     paused_sockets: SortedMap<ConnNumber, Vec<SocketEvent>>,
     /// The memory limit that the operator has set in place of the run's own.
     pub(crate) raised_memory_limit: Option<u64>,
-    /// Tokens that the Kerberos library answers after the first batch from their time on.
-    tokens: Vec<(Micros, PeerKerberosToken)>,
+    /// The answers of the Kerberos library. Each is queued after the first batch from its time on.
+    tokens: Vec<(Micros, Waiting)>,
     loss_trials: copies::LossTrials,
     /// Where the process got its state, if from files.
     pub(crate) loaded_from: Option<String>,

@@ -23,10 +23,12 @@ mod mistakes;
 mod network;
 mod processes;
 mod recoveries;
+mod sessions;
 
 use self::draw::Draw;
 pub(crate) use self::edges::Edge;
 pub(crate) use self::injector::{Injector, Possible};
+pub(crate) use self::sessions::Strike;
 use crate::environment::Environment;
 use crate::event::Event;
 use crate::handle::Handle;
@@ -45,6 +47,7 @@ pub(crate) struct Nemesis {
     aiming_rng: Rng,
     aimed_faults: u32,
     edge_faults: u32,
+    session_faults: u32,
     /// Whether the first fault waits until the ensemble serves. Otherwise it may hit the bootstrap.
     awaits_service: bool,
     /// `None` until the faults of the profile `degraded` have begun.
@@ -60,6 +63,7 @@ impl Nemesis {
             aiming_rng: Rng::new(seed, Stream::Nemesis, 3),
             aimed_faults: 0,
             edge_faults: 0,
+            session_faults: 0,
             awaits_service: false,
             degradation: None,
         }

@@ -11,6 +11,7 @@ mod final_reconfig;
 mod idle;
 mod in_progress;
 pub(crate) mod sampling;
+mod session_steps;
 
 use self::director::Director;
 use crate::console;
@@ -30,7 +31,7 @@ use sim_oracles::liveness::Recovery;
 use sim_oracles::rule::{Rule, Tally};
 use sim_oracles::violation::Violation;
 use sim_script::bound::Bound;
-use sim_script::fault::{Fault, FaultKind};
+use sim_script::fault::{Fault, FaultKind, SessionStep};
 use sim_script::names::Machine;
 use sim_script::options::{Options, Profile, Tracing};
 use sim_script::script::{Op, Script};
@@ -65,6 +66,8 @@ pub(crate) struct World {
     /// By server, as of its last step.
     in_progress: Vec<in_progress::States>,
     positions: Vec<Option<edges::Position>>,
+    /// By client, as of the last event.
+    session_steps: Vec<Option<SessionStep>>,
 }
 
 /// Borrows a [`Handle`], and leaves the actors free to be borrowed too.
@@ -124,6 +127,7 @@ impl World {
             availability: Availability::new(&env.settings),
             in_progress: vec![Default::default(); env.settings.servers],
             positions: vec![None; env.settings.servers],
+            session_steps: vec![None; env.settings.clients],
             workload: Workload::new(&mut env),
             env,
             nemesis: Nemesis::new(seed),
@@ -257,6 +261,7 @@ impl World {
             Event::FollowUp(ref fault) => {
                 self.inject(fault, None)?;
             }
+            Event::StrikeSession(client, step) => self.strike_session(client, step)?,
             Event::Holder(index) => {
                 self.workload.holders[index].on_timer(&mut self.env.taps, context!(self));
             }
@@ -277,6 +282,9 @@ impl World {
         self.ensemble.follow_mistakes(&mut self.env)?;
         self.ensemble.oracles.check_disks(&self.ensemble.hosts)?;
         self.flush()?;
+        if !self.env.settings.session_targets.is_empty() && self.draws_faults() {
+            self.follow_sessions();
+        }
         if self.profile == Profile::Recipes {
             self.workload.check_recipes(now, &self.ensemble)?;
         }

@@ -8,13 +8,15 @@ use crate::rule::Rule;
 use crate::timeline::Timeline;
 use crate::violation::Violation;
 use client_core::{ClientError, ClientRequest, EventKind, Response, Ticket, WatchedEvent};
+use sim_model::acl::Caller;
 use sim_model::collections::SortedMap;
 use sim_model::wire::{Frame, Tap};
 use sim_script::names::zxid_name;
+use std::rc::Rc;
 use zk_types::{ErrorCode, Zxid};
 
 const UNREADABLE: &str =
-    "because an ACL may hide the change; the event was checked on the wire only";
+    "because an ACL may hide the change from the client; the event was checked on the wire only";
 
 /// A completed request.
 pub struct Record<'r> {
@@ -54,6 +56,14 @@ struct Watch {
     has_ended: bool,
     /// Whether the connection it was set on was replaced before it fired.
     has_reconnected: bool,
+    /// The client's identities when it set the watch.
+    watcher: Rc<Caller>,
+}
+
+impl Watch {
+    fn misses(&self, timeline: &Timeline, zxid: u64) -> bool {
+        timeline.is_hidden(&self.path, zxid, &self.watcher)
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -67,6 +77,9 @@ struct Fired {
 pub struct Watches {
     client: usize,
     chroot: &'static str,
+    /// The identities that a server has accepted. The library must present them on every
+    /// connection, so they are not read from each.
+    caller: Rc<Caller>,
     watches: SortedMap<Ticket, Watch>,
     /// Each result's position in the order of events, and its zxid.
     shown: Vec<(u64, u64)>,
@@ -79,6 +92,7 @@ impl Watches {
         Watches {
             client,
             chroot,
+            caller: Rc::default(),
             watches: SortedMap::new(),
             shown: Vec::new(),
             last_exists: false,
@@ -89,6 +103,14 @@ impl Watches {
     /// Whether the last `exists` found its node.
     pub fn last_exists(&self) -> bool {
         self.last_exists
+    }
+
+    /// Learns the identities of a connection, if the server has answered all its logins.
+    pub fn learn_identities(&mut self, tap: &Tap) {
+        let caller = tap.logins.caller(tap.frames.len());
+        if tap.is_idle() && caller.ids.len() > self.caller.ids.len() {
+            self.caller = Rc::new(caller.clone());
+        }
     }
 
     pub fn connected(&mut self) {
@@ -167,6 +189,7 @@ impl Watches {
                 fired: None,
                 has_ended: false,
                 has_reconnected: false,
+                watcher: Rc::clone(&self.caller),
             },
         );
         Ok(())
@@ -174,7 +197,8 @@ impl Watches {
 
     fn advance_persistent(&mut self, record: &Record<'_>, zxid: Zxid) {
         if let ClientRequest::AddWatch { path, mode, .. } = record.request {
-            let watch = PersistentWatch::new(absolute(self.chroot, path), *mode);
+            let watcher = Rc::clone(&self.caller);
+            let watch = PersistentWatch::new(absolute(self.chroot, path), *mode, watcher);
             self.persistent.insert(record.ticket, watch);
         }
         for watch in self.persistent.values_mut() {
@@ -309,7 +333,7 @@ impl Watches {
         let since = all.partition_point(|zxid| *zxid <= watch.set_at);
         let mut changes = all[since..].iter().copied();
         let first = changes.next();
-        if first.is_some_and(|zxid| timeline.is_hidden(&watch.path, zxid)) {
+        if first.is_some_and(|zxid| watch.misses(timeline, zxid)) {
             Rule::WatchFires.excused(UNREADABLE);
             return Ok(());
         }
@@ -338,7 +362,7 @@ impl Watches {
         let is_hidden_at_reconnect = |change: u64, upto: u64| {
             let zxids = timeline.moments.iter().map(|moment| moment.zxid);
             let mut between = zxids.filter(|zxid| (change..=upto).contains(zxid));
-            watch.has_reconnected && between.any(|zxid| timeline.is_hidden(&watch.path, zxid))
+            watch.has_reconnected && between.any(|zxid| watch.misses(timeline, zxid))
         };
         match (watch.fired, first) {
             (Some(fired), None) if self.is_late_hidden_change(timeline, watch, fired) => {
@@ -422,7 +446,7 @@ impl Watches {
             older.path == watch.path
                 && older.set_at < watch.set_at
                 && older.fired.is_some_and(|other| other.order == fired.order)
-                && first.is_some_and(|zxid| timeline.is_hidden(&watch.path, *zxid))
+                && first.is_some_and(|zxid| older.misses(timeline, *zxid))
         };
         fired.zxid.is_none() && self.watches.values().any(missed_change)
     }

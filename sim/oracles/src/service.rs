@@ -34,7 +34,7 @@ const ROUNDING: Micros = 1_000;
 pub trait Process {
     /// `None` while the server is down.
     fn status(&self, now: Micros) -> Option<Status>;
-    /// Whether the server runs, and has no input or disk operation waiting.
+    /// Whether the server runs, and has no input, disk operation or client's Kerberos token waiting.
     fn has_empty_queues(&self) -> bool;
     /// Whether a timer is due that the server has not handled yet, as after a pause.
     fn has_due_timer(&self, now: Micros) -> bool;

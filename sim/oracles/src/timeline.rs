@@ -183,9 +183,9 @@ impl Timeline {
         self.last.node_at(path, zxid)
     }
 
-    /// Whether some clients may not read a node at this transaction, and so miss its events.
-    pub(crate) fn is_hidden(&self, path: &str, zxid: u64) -> bool {
-        let hides = |acl: &Acl| !acl.allows(perms::READ, &Caller::default());
+    /// Whether a watcher may not read a node at this transaction, and so misses its events.
+    pub(crate) fn is_hidden(&self, path: &str, zxid: u64, watcher: &Caller) -> bool {
+        let hides = |acl: &Acl| !acl.allows(perms::READ, watcher);
         let is_hidden = |effect: &Effect| {
             let is_child = split(&effect.path).is_some_and(|(parent, _)| parent == path);
             effect.path == path && hides(&effect.acl)

@@ -10,7 +10,7 @@ mod table;
 pub use self::arguments::{
     Crash, CrashKind, FileSet, Limits, LoadKind, MemberRole, Mount, Partition, StormKind, Task,
 };
-pub use self::in_progress::InProgress;
+pub use self::in_progress::{InProgress, SessionStep};
 use self::syntax::{
     AndCrash, Client, Lane, Number, Part, Server, ServerOrNothing, Syntax, Text, Time, Unedited,
 };

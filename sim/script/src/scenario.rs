@@ -37,6 +37,7 @@ pub use self::expected::ExpectedLine;
 pub use self::fact::Fact;
 pub use self::layout::escape_controls;
 pub use self::machines::{drop_unknown_machines, unknown_machine};
+pub use self::rare::creator;
 pub use self::read::ReadError;
 pub use self::reply::{StatedReply, error_name, part_error_name};
 pub use self::requests::{print as print_request, print_data};

@@ -16,6 +16,21 @@ use zk_proto::{ConnectRequest, ConnectResponse, FrameDecoder, Request};
 use zk_types::{Instant, SessionId};
 
 impl Client {
+    /// For simulations: restores at most this many watches with each request, so that a few watches
+    /// need several batches.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_watch_batches_of(mut self, paths: usize) -> Self {
+        self.watch_batch_max = paths;
+        self
+    }
+
+    /// For simulations: whether a server has yet to answer the requests that restore the watches.
+    #[doc(hidden)]
+    pub fn is_restoring_watches(&self) -> bool {
+        matches!(self.phase, Phase::Up { .. }) && self.session.rearm_from.is_some()
+    }
+
     pub(super) fn on_connected(&mut self, now: Instant) {
         let Phase::Connecting { server, since: _ } = self.phase else {
             panic!(
@@ -98,14 +113,24 @@ impl Client {
 
     /// Sends credentials, watches and then the queued requests on a new connection.
     pub(super) fn restore_session(&mut self, now: Instant) {
+        zk_types::mutant!("watches-restored-before-credentials", {
+            self.rearm(now);
+            self.send_credentials(now);
+            self.read_members(now);
+            return self.send_waiting(now);
+        });
+        self.send_credentials(now);
+        self.rearm(now);
+        self.read_members(now);
+        self.send_waiting(now);
+    }
+
+    fn send_credentials(&mut self, now: Instant) {
         for auth in self.config.auths.clone() {
             if !auth.is_sasl() {
                 self.send_auth(now, &auth);
             }
         }
-        self.rearm(now);
-        self.read_members(now);
-        self.send_waiting(now);
     }
 
     pub(super) fn send_waiting(&mut self, now: Instant) {
@@ -123,9 +148,11 @@ impl Client {
         let session = &self.session;
         let delivered = session.replay.resume_after(session.last_zxid_seen);
         let from = session.rearm_from.unwrap_or(delivered);
-        let batches = self
-            .watches
-            .batches(from.0.cast_signed(), self.config.frame_bytes_max);
+        let batches = self.watches.batches(
+            from.0.cast_signed(),
+            self.config.frame_bytes_max,
+            self.watch_batch_max,
+        );
         let last = batches.len();
         self.session.replay.is_split = last > 1;
         let requests: Vec<Queued> = batches

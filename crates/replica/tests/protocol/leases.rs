@@ -263,3 +263,32 @@ fn an_abandoned_handshake_at_a_lagging_server_does_not_take_the_session_back() {
     assert!(!ensemble.is_open(lagging, abandoned));
     assert!(ensemble.is_open(leader, current));
 }
+
+/// Otherwise the client would give up its lock while the lock's znode still exists, and a new leader
+/// could keep the session alive.
+#[test]
+fn a_reconnecting_client_hears_of_its_expiry_only_after_the_commit() {
+    for asks_the_leader in [false, true] {
+        let (mut ensemble, follower, client) = client_at_follower();
+        let leader = ensemble.leader();
+        ensemble.disconnect(follower, client.conn);
+        ensemble.stop_server(3 - follower - leader);
+        ensemble.advance(TIMEOUT - TICK);
+        ensemble.set_hung(Some(follower));
+        while !ensemble.replica(leader).is_closing(client.session) {
+            assert!(is_live(&mut ensemble, &client));
+            ensemble.advance(TICK / 4);
+        }
+
+        let server = if asks_the_leader { leader } else { follower };
+        let request = connect_request(client.session, &client.password);
+        let (conn, answer) = ensemble.handshake(server, &request);
+        assert!(answer.is_empty() && is_live(&mut ensemble, &client));
+
+        ensemble.set_hung(None);
+        ensemble.run();
+        assert!(!is_live(&mut ensemble, &client));
+        let answer = ensemble.sent(server, conn);
+        assert!(Client::from_response(conn, &answer).is_none());
+    }
+}

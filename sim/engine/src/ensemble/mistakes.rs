@@ -201,6 +201,7 @@ impl Ensemble {
         }
         // A sole voter overwrites its promise in place, so the new one is unreadable too.
         if matches!(mistake.harm, Harm::Files(_, Change::Unreadable))
+            && !host.started_with_other_voters
             && (mistake.instead.iter()).any(|(file, _)| file.name == "promise")
             && Image::of(&host.disk.files()).storage_id == mistake.storage_id
         {

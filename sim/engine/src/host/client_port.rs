@@ -1,7 +1,7 @@
 //! Reports a server's client traffic and role changes to `oracles.service`, which checks how
 //! clients are served.
 
-use super::{Context, Host};
+use super::{Context, Host, Waiting};
 use replica::io::{Input, Output};
 use replica::{ConnId, HoldFailure, MemoryPressure, Notice, Reading};
 use sim_core::internal::{ConnNumber, Micros, Port, Side};
@@ -18,7 +18,7 @@ impl Process for Host {
         Some(Status {
             applied: replica.applied().0,
             is_applying: replica.is_applying(),
-            is_loading: replica.is_loading(),
+            is_loading: self.is_reloading(),
             snapshot: replica.newest_snapshot().map(|id| id.zxid.0),
             wall_ms: self.clock.wall(now).0,
             is_member: members.is_empty() || members.get(replica.config().me).is_some(),
@@ -27,7 +27,8 @@ impl Process for Host {
     }
 
     fn has_empty_queues(&self) -> bool {
-        self.is_active() && self.queues() == (0, 0)
+        let is_for_client = |(_, answer): &_| matches!(answer, Waiting::ClientKerberos(..));
+        self.is_active() && self.queues() == (0, 0) && !self.tokens.iter().any(is_for_client)
     }
 
     fn has_due_timer(&self, now: Micros) -> bool {
@@ -43,7 +44,7 @@ impl Process for Host {
 
     fn has_its_data(&self) -> bool {
         self.replica()
-            .filter(|replica| !replica.is_outgrown() && !replica.is_loading())
+            .filter(|replica| !replica.is_outgrown() && !self.is_reloading())
             .is_some_and(|replica| replica.summary().standing == Standing::Member)
     }
 

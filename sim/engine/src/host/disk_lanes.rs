@@ -4,7 +4,8 @@
 use super::{Context, Host, HostEvent, Step, Waiting};
 use crate::event::Event;
 use crate::host::text::{op_name, op_text};
-use sim_core::internal::{DiskError, Domain, Micros, is_sync};
+use replica::Replica;
+use sim_core::internal::{DiskError, Domain, Micros, is_snapshot, is_sync};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::fault::{Crash, CrashKind};
@@ -93,6 +94,22 @@ impl Host {
     pub(crate) fn has_delayed_disk_operation(&self) -> bool {
         let mut running = self.lanes.iter().filter_map(|lane| lane.running.as_ref());
         running.any(|operation| operation.is_delayed)
+    }
+
+    /// Whether the server has dropped its tree, and waits for a part of the snapshot that replaces
+    /// it. The server's own flag would also excuse one that is stuck.
+    pub(super) fn is_reloading(&self) -> bool {
+        let is_read = |task: &DiskTask| {
+            matches!(&task.op, DiskOp::Read { file, .. } if is_snapshot(&file.name))
+                && !task.is_scrub()
+        };
+        let has_read = |lane: &LaneState| {
+            let running = lane.running.iter().map(|it| &it.task);
+            running.chain(&lane.waiting).any(is_read)
+        };
+        let is_result = |input: &Waiting| matches!(input, Waiting::Disk { .. });
+        self.replica().is_some_and(Replica::is_loading)
+            && (self.lanes.iter().any(has_read) || self.inbox.iter().any(is_result))
     }
 
     pub(super) fn is_writing(&self, name: &str) -> bool {

@@ -172,11 +172,14 @@ impl Host {
             Output::UpdateFile { ticket, update } => {
                 self.begin_file_update(ticket, update);
             }
-            Output::PeerKerberos(token) => self.ask_kerberos(token, cx),
+            Output::PeerKerberos(token) => self.ask_kerberos(&token, cx),
             Output::ClientKerberos(asked) => {
                 let answer = super::security::kerberos_answer(&asked.token);
                 let answer = super::Waiting::ClientKerberos(asked.conn, answer);
-                self.inbox.push_back(answer);
+                match cx.settings.kerberos_delay {
+                    0 => self.inbox.push_back(answer),
+                    _ => self.delay_kerberos_answer(answer, asked.conn.0, cx),
+                }
             }
             Output::Restored(outcome) => self.restores.answered(outcome),
             Output::Evicted { session, outcome } => {

@@ -9,11 +9,22 @@ use sim_script::members::address;
 use sim_script::settings::security::PeerAuth;
 
 impl Host {
-    /// A KDC may be slow, so an answer can come after its link has closed.
-    pub(super) fn ask_kerberos(&mut self, token: PeerKerberosToken, cx: &mut Context<'_>) {
+    pub(super) fn ask_kerberos(&mut self, request: &PeerKerberosToken, cx: &mut Context<'_>) {
+        let principal = format!("zkquorum/{}@SIM", address(self.index));
+        let answer = Waiting::Kerberos(request.link, answer(&principal, request));
+        self.delay_kerberos_answer(answer, request.link.0, cx);
+    }
+
+    /// A KDC may be slow, so an answer can come after its connection has closed.
+    pub(super) fn delay_kerberos_answer(
+        &mut self,
+        answer: Waiting,
+        asker: u64,
+        cx: &mut Context<'_>,
+    ) {
         let (mut due, settings) = (cx.queue.now(), cx.settings);
         if settings.kerberos_delay > 0 && due < settings.faults_end {
-            let key = (self.process_key(), token.link.0 ^ self.batches << 16);
+            let key = (self.process_key(), asker ^ self.batches << 16);
             let halvings = cx.noise.range(Domain::Wakeup, key, 0, 9);
             due += (settings.kerberos_delay >> halvings).min(settings.faults_end - due);
             cx.queue.at(
@@ -21,17 +32,13 @@ impl Host {
                 Event::Host(self.index, self.process, HostEvent::Kerberos),
             );
         }
-        self.tokens.push((due, token));
+        self.tokens.push((due, answer));
     }
 
-    /// Answers the requests that are due. The server receives the answers in its next batch.
+    /// Queues the answers that are due. The server receives them in its next batch.
     pub(super) fn answer_kerberos_tokens(&mut self, now: Micros) {
-        for (_, request) in self.tokens.extract_if(.., |(due, _)| *due <= now) {
-            let principal = format!("zkquorum/{}@SIM", address(self.index));
-            let answer = answer(&principal, &request);
-            let answer = Waiting::Kerberos(request.link, answer);
-            self.inbox.push_back(answer);
-        }
+        let due = self.tokens.extract_if(.., |(due, _)| *due <= now);
+        self.inbox.extend(due.map(|(_, answer)| answer));
     }
 }
 

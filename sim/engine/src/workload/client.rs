@@ -22,12 +22,13 @@ use sim_core::internal::{
     ConnNumber, Domain, Key, Micros, Noise, Rng, Side, SocketEvent, SocketIo,
 };
 use sim_model::collections::SortedMap;
-use sim_model::wire::Tap;
+use sim_model::wire::{FrameKind, Tap};
 use sim_oracles::availability::Incident;
 use sim_oracles::clients::Watches;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
+use sim_script::fault::SessionStep;
 use sim_script::names::client_name;
 use sim_script::script::Ask;
 use sim_script::settings::Settings;
@@ -286,6 +287,26 @@ impl SimClient {
             .filter(|_| self.is_connected && !self.has_session_ended)
     }
 
+    /// The server that the client dialled last.
+    pub(crate) fn server(&self) -> usize {
+        self.dialled
+    }
+
+    /// The step of its session that the client has asked its server for.
+    pub(crate) fn awaited_step(&self, taps: &[Tap]) -> Option<SessionStep> {
+        if let [handshake] = &taps[self.open_tap()?].frames[..] {
+            let is_new = matches!(handshake.what, FrameKind::Connect { session: 0, .. });
+            return Some(match is_new {
+                true => SessionStep::Creation,
+                false => SessionStep::Resumption,
+            });
+        }
+        if self.machine.is_restoring_watches() {
+            return Some(SessionStep::WatchRestoration);
+        }
+        self.is_closing.then_some(SessionStep::Close)
+    }
+
     pub(crate) fn is_idle(&self) -> bool {
         self.pending.is_empty()
     }
@@ -417,7 +438,11 @@ impl SimClient {
                     recorder.received(self.node, socket_event.conn, Side::Accepter, bytes.len());
                 });
                 self.handle(Input::Bytes(&bytes), taps, cx)?;
-                self.check_nothing_withheld(tap.map(|tap| &taps[tap]))
+                let tap = tap.map(|tap| &taps[tap]);
+                if let Some(tap) = tap {
+                    self.watches.learn_identities(tap);
+                }
+                self.check_nothing_withheld(tap)
             }
             SocketIo::Closed => {
                 let was_connected = self.is_connected;

@@ -8,6 +8,7 @@ use client_core::{
     WatcherType,
 };
 use sim_model::evidence::FEATURES;
+use sim_script::scenario::creator;
 use sim_script::settings::patterns::Pattern;
 use zk_types::{Acl, Perms};
 
@@ -217,6 +218,9 @@ impl Draw<'_> {
 
     fn access(&mut self) -> Vec<ClientRequest> {
         let parent = format!("/acl{}", self.rng.below(3));
+        if self.rng.percent(35) {
+            return self.secret(parent);
+        }
         let child = format!("{parent}/c{}", self.rng.below(3));
         let target = if self.rng.percent(50) {
             parent.clone()
@@ -257,6 +261,33 @@ impl Draw<'_> {
                 }]
             }
             _ => vec![ClientRequest::GetAcl { path: target }],
+        }
+    }
+
+    /// Changes and watches a znode that only the login of its creator can read.
+    fn secret(&mut self, parent: String) -> Vec<ClientRequest> {
+        let path = format!("{parent}/secret");
+        match self.rng.below(8) {
+            0 | 1 => {
+                let secret = Create {
+                    acl: vec![creator(Perms::ALL)],
+                    ..node(path, CreateMode::Persistent, self.data())
+                };
+                vec![persistent(parent), ClientRequest::Create(secret)]
+            }
+            2 | 3 => vec![ClientRequest::SetData {
+                path,
+                data: self.data(),
+                version: None,
+            }],
+            4 => vec![delete(path, None)],
+            5 => vec![ClientRequest::AddWatch {
+                path,
+                mode: AddWatchMode::Persistent,
+                watcher: Watcher::Own,
+            }],
+            6 => vec![exists(path, Some(Watcher::Own))],
+            _ => vec![get_data(path, Some(Watcher::Own))],
         }
     }
 

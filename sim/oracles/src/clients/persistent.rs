@@ -6,10 +6,12 @@ use crate::rule::Rule;
 use crate::timeline::Timeline;
 use crate::violation::Violation;
 use client_core::{AddWatchMode, EventKind};
+use sim_model::acl::Caller;
 use sim_model::model::{EffectKind, split};
 use sim_model::wire::{Frame, FrameKind};
 use sim_script::names::zxid_name;
 use smol_str::SmolStr;
+use std::rc::Rc;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Event {
@@ -35,6 +37,8 @@ impl Event {
 pub(super) struct PersistentWatch {
     path: String,
     mode: AddWatchMode,
+    /// The client's identities when it set the watch.
+    watcher: Rc<Caller>,
     state: State,
     intervals: Vec<Interval>,
 }
@@ -57,10 +61,11 @@ struct Interval {
 }
 
 impl PersistentWatch {
-    pub(super) fn new(path: String, mode: AddWatchMode) -> Self {
+    pub(super) fn new(path: String, mode: AddWatchMode, watcher: Rc<Caller>) -> Self {
         PersistentWatch {
             path,
             mode,
+            watcher,
             state: State::Starting,
             intervals: Vec::new(),
         }
@@ -125,7 +130,7 @@ impl PersistentWatch {
             for change in &changes {
                 if delivered.next_if_eq(&change).is_some() {
                     Rule::PersistentDelivery.checked();
-                } else if timeline.is_hidden(&change.path, change.zxid) {
+                } else if timeline.is_hidden(&change.path, change.zxid, &self.watcher) {
                     Rule::PersistentDelivery.excused(super::UNREADABLE);
                 } else if let Some(stale) = delivered.next_if(|event| event.zxid < change.zxid) {
                     return Err(violation("got an extra", stale));

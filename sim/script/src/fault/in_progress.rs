@@ -1,4 +1,4 @@
-//! The short-lived states of a server that faults are aimed at, because chance rarely hits them.
+//! The short-lived states of servers and sessions that faults are aimed at, because chance rarely hits them.
 
 use serde::{Deserialize, Serialize};
 
@@ -25,4 +25,18 @@ impl InProgress {
         InProgress::Promotion,
         InProgress::SlicedTransaction,
     ];
+}
+
+/// A state of a client's session that lasts about one round trip.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum SessionStep {
+    Creation,
+    Resumption,
+    /// A local session becomes a global one.
+    Upgrade,
+    /// By its client, or because it has expired.
+    Close,
+    /// The client sets its watches on a new connection.
+    WatchRestoration,
 }

@@ -66,6 +66,8 @@ fn example(knob: &str) -> String {
         "memory_limits" => "[1048576,1048576,1048576]",
         "faults" => r#"[["process-crash",10]]"#,
         "targets" => r#"["bootstrap"]"#,
+        "session_targets" => r#"["creation"]"#,
+        "watch_batch" => "2",
         "crowd" => r#"{"turn_work":256,"turn_time":2000}"#,
         "degraded" => r#"{"clients":[{"server":1,"timeout":4000000}]}"#,
         "migration" => {
@@ -86,7 +88,7 @@ fn check_range(knob: &str, value: &Value) -> Parsed<()> {
         "tick" | "failover_timeout" => (1_000, " microseconds"),
         "scrub_interval" | "think_time" => (1, " microsecond"),
         "servers" | "init_limit" | "sync_limit" | "backlog_bytes_max" | "chunk_bytes"
-        | "counter_max" | "first_counter" => (1, ""),
+        | "counter_max" | "first_counter" | "watch_batch" => (1, ""),
         _ => return Ok(()),
     };
     if value.as_u64().is_some_and(|value| value < least) {

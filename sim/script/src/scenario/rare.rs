@@ -36,7 +36,7 @@ pub(super) fn read(verb: &str, words: &mut Words) -> Parsed<Option<ClientRequest
         },
         "setacl" => ClientRequest::SetAcl {
             path: words.word("a path")?,
-            acl: vec![Acl::world(read_perms(words)?)],
+            acl: read_acl(words)?,
             version: read_version(words)?,
         },
         "page" => ClientRequest::GetChildrenPage {
@@ -70,7 +70,7 @@ pub(super) fn print(request: &ClientRequest) -> Option<String> {
             format!("unwatch {} {}", print_path(path), print_kind(*kind)?)
         }
         ClientRequest::SetAcl { path, acl, version } => {
-            let perms = print_perms(acl)?;
+            let perms = print_acl(acl)?;
             format!(
                 "setacl {} {perms}{}",
                 print_path(path),
@@ -108,8 +108,17 @@ fn print_kind(kind: WatcherType) -> Option<&'static str> {
     Some(known.0)
 }
 
-/// Parses the permission letters of a `world:anyone` ACL.
-pub(super) fn read_perms(words: &mut Words) -> Parsed<Perms> {
+/// An entry that grants rights to the identities of the client that sends it.
+pub fn creator(perms: Perms) -> Acl {
+    Acl {
+        perms,
+        scheme: "auth".to_owned(),
+        id: String::new(),
+    }
+}
+
+/// Parses the permission letters of an ACL, which is for `world:anyone` unless `creator` follows.
+pub(super) fn read_acl(words: &mut Words) -> Parsed<Vec<Acl>> {
     let mut perms = Perms(0);
     for letter in words.word("a list of permissions")?.chars() {
         match PERMS.into_iter().find(|(known, _)| *known == letter) {
@@ -117,10 +126,13 @@ pub(super) fn read_perms(words: &mut Words) -> Parsed<Perms> {
             None => return invalid(format_args!("`{letter}` is not a permission")),
         }
     }
-    Ok(perms)
+    Ok(vec![match words.accept("creator") {
+        true => creator(perms),
+        false => Acl::world(perms),
+    }])
 }
 
-pub(super) fn print_perms(acl: &[Acl]) -> Option<String> {
+pub(super) fn print_acl(acl: &[Acl]) -> Option<String> {
     let letters = |all: Perms| -> String {
         let granted = PERMS
             .into_iter()
@@ -130,6 +142,9 @@ pub(super) fn print_perms(acl: &[Acl]) -> Option<String> {
     let [entry] = acl else {
         return None;
     };
+    if *entry == creator(entry.perms) {
+        return Some(letters(entry.perms) + " creator");
+    }
     (*entry == Acl::world(entry.perms)).then(|| letters(entry.perms))
 }
 
@@ -176,6 +191,11 @@ mod tests {
                 path: path(),
                 acl: vec![Acl::world(Perms::READ | Perms::ADMIN)],
                 version: Some(3),
+            },
+            ClientRequest::SetAcl {
+                path: path(),
+                acl: vec![creator(Perms::ALL)],
+                version: Some(0),
             },
             ClientRequest::GetChildrenPage {
                 path: path(),

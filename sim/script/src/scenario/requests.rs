@@ -143,11 +143,11 @@ fn read_create(words: &mut Words) -> Parsed<Create> {
     let data = read_data(words)?;
     let mut mode = CreateMode::Persistent;
     let mut reply = CreateReply::Path;
-    let mut perms = Perms::ALL;
+    let mut acl = Acl::open().to_vec();
     loop {
         mode = match mode {
             _ if words.accept("acl") => {
-                perms = rare::read_perms(words)?;
+                acl = rare::read_acl(words)?;
                 mode
             }
             _ if words.accept("stat") => {
@@ -170,7 +170,7 @@ fn read_create(words: &mut Words) -> Parsed<Create> {
     Ok(Create {
         path,
         data,
-        acl: vec![Acl::world(perms)],
+        acl,
         mode,
         reply,
     })
@@ -180,7 +180,8 @@ fn print_create(create: &Create) -> Result<String, String> {
     let acl = if create.acl == [Acl::world(Perms::ALL)] {
         String::new()
     } else {
-        let perms = rare::print_perms(&create.acl).ok_or("scenarios only have ACLs for `world`")?;
+        let perms =
+            rare::print_acl(&create.acl).ok_or("scenarios cannot express one of the ACLs")?;
         format!(" acl {perms}")
     };
     let mode = match create.mode {

@@ -71,6 +71,8 @@ impl Default for Settings {
             faults_end: 60_000_000,
             faults: Vec::new(),
             targets: Vec::new(),
+            session_targets: Vec::new(),
+            watch_batch: None,
             strikes_edges: false,
             earlier_handshakes: Vec::new(),
             kerberos_delay: 0,

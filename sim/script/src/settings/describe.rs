@@ -37,10 +37,12 @@ impl Settings {
         let is_throttled = self.requests_max > 0 || self.connects_max > 0;
         let has_peer_auth = self.peer_auth != PeerAuth::Off;
         let follows_members = self.member_lists == MemberLists::Followed;
+        let aims_faults = !self.targets.is_empty() || !self.session_targets.is_empty();
         let features = [
             (self.has_defaults, "the shipped defaults"),
             (!self.sizes.are_shipped(), "small limits"),
-            (!self.targets.is_empty(), "aimed faults"),
+            (aims_faults, "aimed faults"),
+            (self.watch_batch.is_some(), "small batches of watches"),
             (self.failover_timeout.is_some(), "heartbeats"),
             (self.scrub_interval.is_some(), "scrubbing"),
             (self.observer_masters, "observer masters"),

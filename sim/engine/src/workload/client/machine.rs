@@ -41,7 +41,10 @@ pub(super) fn machine(noise: &Noise, index: usize, generation: u64, settings: &S
     };
     let benign = generation << 8 | entity;
     let rng = ChaCha8Rng::from_seed(noise.key(Domain::Client, key, benign));
-    let client = Client::new(config, rng);
+    let mut client = Client::new(config, rng);
+    if let Some(paths) = settings.watch_batch {
+        client = client.with_watch_batches_of(paths);
+    }
     match settings.member_lists {
         MemberLists::Ignored => client,
         MemberLists::Followed => client.following_members(),

@@ -3,6 +3,7 @@
 
 use super::substream::Substream;
 use crate::fault::FaultKind::{self, *};
+use crate::fault::SessionStep;
 use crate::options::Profile;
 use crate::settings::deployment::Layout;
 use crate::settings::patterns::Pattern;
@@ -199,6 +200,33 @@ const MECHANISMS: &[Mechanism] = &[
         patterns: &[],
     },
     Mechanism {
+        name: "sessions that begin and end",
+        faults: &[ClientPause, ClientReset, HeldCommits],
+        adjust: |it| { aim_at(&[SessionStep::Creation, SessionStep::Close], it); it.work.close = 8 },
+        patterns: &[Pattern::Lock, Pattern::Election],
+        ..SESSION_STEPS
+    },
+    Mechanism {
+        name: "resumed sessions",
+        adjust: |it| aim_at(&[SessionStep::Resumption], it),
+        ..SESSION_STEPS
+    },
+    Mechanism {
+        name: "upgraded sessions",
+        defaults_percent: 0,
+        applies: |it| it.locality == Locality::UntilEphemeral && it.work.ephemeral >= 6 && (SESSION_STEPS.applies)(it),
+        adjust: |it| { aim_at(&[SessionStep::Upgrade], it); it.work.close = 8 },
+        ..SESSION_STEPS
+    },
+    Mechanism {
+        name: "restored watches",
+        defaults_percent: 0,
+        applies: |it| it.work.watch >= 10 && (SESSION_STEPS.applies)(it),
+        adjust: |it| { aim_at(&[SessionStep::WatchRestoration], it); it.watch_batch = Some(1 + it.work.paths % 2); it.has_logins = true },
+        patterns: &[Pattern::Watching, Pattern::Subscription, Pattern::Access],
+        ..SESSION_STEPS
+    },
+    Mechanism {
         name: "linearizable reads",
         defaults_percent: 60,
         faults: &[IsolateLeader, SlowPeer, Clog, Partition, LeaderPause, Reset, Reconfig],
@@ -311,6 +339,17 @@ const MECHANISMS: &[Mechanism] = &[
     },
 ];
 
+/// The base of the mechanisms whose faults are aimed at the steps of sessions.
+#[rustfmt::skip]
+const SESSION_STEPS: Mechanism = Mechanism {
+    name: "",
+    defaults_percent: 15,
+    faults: &[ClientReset, ReconnectHerd, ClientCut],
+    applies: |it| it.servers <= 4 && it.voters() >= 3 && it.probes.is_none() && it.deployment.layout == Layout::Plain,
+    adjust: |_| {},
+    patterns: &[],
+};
+
 #[rustfmt::skip]
 const HELD_TASKS: Mechanism = Mechanism {
     name: "held tasks",
@@ -377,6 +416,18 @@ fn add_lock_holders(settings: &mut Settings) {
     settings.lock_holders = 6;
     settings.faults_end *= 3;
     settings.think_time *= 6;
+}
+
+/// Sessions are short and the run is long, so that an isolated server can miss a session's expiry,
+/// and then need a snapshot.
+fn aim_at(steps: &[SessionStep], settings: &mut Settings) {
+    settings.session_targets = steps.to_vec();
+    if !settings.has_defaults {
+        settings.session_timeout.1 = settings.session_timeout.0;
+    }
+    settings.faults_end *= 2;
+    settings.think_time *= 2;
+    force_snapshot_transfers(settings);
 }
 
 /// A server that misses a few writes then needs a snapshot.

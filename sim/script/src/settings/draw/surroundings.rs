@@ -1,4 +1,4 @@
-//! Draws what differs between real networks, peers, Kerberos libraries and operators.
+//! Draws what differs between real networks, peers, clients, Kerberos libraries and operators.
 
 use super::substream::Substream;
 use crate::options::Profile;
@@ -14,12 +14,17 @@ impl Settings {
         if rng.percent(20) && self.degraded.is_none() {
             self.earlier_handshakes = (1..=self.servers).filter(|_| rng.percent(50)).collect();
         }
-        if rng.percent(60) && self.peer_auth == PeerAuth::Ticket && !self.is_fault_free() {
+        let has_kerberos = self.peer_auth == PeerAuth::Ticket || self.policy.has_kerberos;
+        if rng.percent(60) && has_kerberos && !self.is_fault_free() {
             self.kerberos_delay = rng.log_uniform(self.tick / 10, 4 * self.tick + 10 * SECOND);
         }
         // The other runs end with the members that the faults have left, such as removed servers.
         let changes_roles = self.changes_roles() || profile == Profile::Operator;
         self.ends_with_reconfig =
             rng.percent(30) && self.reconfigures && changes_roles && self.servers > 1;
+        // A load sets enough watches to fill batches of the shipped size.
+        if rng.percent(40) && !self.has_defaults && !self.has_load() && self.watch_batch.is_none() {
+            self.watch_batch = Some(rng.pick(&[1, 2]));
+        }
     }
 }
