@@ -192,6 +192,7 @@ impl<M: Checkable> Cluster<M> {
                 let running = self.hosts[node].node.insert(started);
                 self.oracle.check_journal(node, running)?;
                 self.oracle.check_state(node, running)?;
+                self.note_recovered_log(node);
                 self.pass_wall_clock(node)
             }
             Err(StartError::Recovery(RecoveryError::Disk { .. })) => {

@@ -3,6 +3,7 @@
 use super::oracle::Check;
 use super::{Checkable, Cluster};
 use zab_node::Zxid;
+use zk_types::Standing;
 
 impl<M: Checkable> Cluster<M> {
     /// A node's own copy of the state and its zxid, as `zab-tokio`'s `read_stale` gives them. It
@@ -30,6 +31,19 @@ impl<M: Checkable> Cluster<M> {
 
     pub(super) fn on_files_lost(&mut self, node: usize) {
         self.hosts[node].missing = self.oracle.history.len();
+    }
+
+    /// A node that restarts as a member, with all that it had lost in its log, has caught up. It may
+    /// have stopped before it applied that, and a restart may take any node's state back.
+    pub(super) fn note_recovered_log(&mut self, node: usize) {
+        let host = &mut self.hosts[node];
+        let last_lost = self.oracle.history[..host.missing].last();
+        if let (Some(running), Some(lost)) = (host.get(), last_lost)
+            && running.summary().standing == Standing::Member
+            && running.summary().last >= lost.context.zxid
+        {
+            host.missing = 0;
+        }
     }
 
     /// Checks what a stale read would show now. This runs after every batch, because a test's own
