@@ -47,7 +47,9 @@ pub mod internal {
         Resolution, Side, SocketEvent, SocketIo, Target,
     };
     pub use crate::noise::{Domain, Key, Noise, NoiseRules, Rule, Tape};
-    pub use crate::property::{Source, check, note_random_fault, report, scheduled_faults, set_up};
+    pub use crate::property::{
+        Source, check, note_inconclusive, note_random_fault, report, scheduled_faults, set_up,
+    };
     pub use crate::queue::{Named, Queue};
     pub use crate::rng::Rng;
     pub use crate::strategy::minimal_lists;

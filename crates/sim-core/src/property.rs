@@ -6,7 +6,7 @@ mod macros;
 mod regressions;
 mod search;
 
-pub use self::attempt::{note_random_fault, report, scheduled_faults};
+pub use self::attempt::{note_inconclusive, note_random_fault, report, scheduled_faults};
 
 use self::inputs::{Inputs, Strategies, Test, Values};
 use self::search::Search;
@@ -80,7 +80,9 @@ fn run(config: Config, source: &Source, cases: &Cases<'_>) {
     let forks = config.fork();
     let result = TestRunner::new(config).run(cases, |case| {
         let result = case.search.borrow_mut().run(case.is_shrinking);
-        if let (false, Err(TestCaseError::Fail(report))) = (case.is_shrinking, &result) {
+        if let (false, Err(TestCaseError::Fail(report))) = (case.is_shrinking, &result)
+            && (forks || case.search.borrow().will_shrink())
+        {
             // A time limit or a smaller case may end this process before the case is saved. The
             // test harness would then lose what `eprintln!` prints.
             let text = if forks {

@@ -1,12 +1,14 @@
 //! Records the calls of clients, and reports whether they are linearizable.
 
+mod call;
 mod search;
+
+pub use self::call::{Call, Outcome};
 
 use self::search::{Search, Verdict};
 use crate::process::current_machine_and_time;
-use std::fmt::{self, Debug};
+use std::fmt::Debug;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
 /// The calls that clients have made, with operations of type `O` and replies of type `R`.
 ///
@@ -16,7 +18,7 @@ use std::time::Duration;
 /// ```
 /// use std::rc::Rc;
 /// use vivarium_client::{Client, ConnectSettings, Error};
-/// use vivarium_sim::{History, Simulation};
+/// use vivarium_sim::{History, Outcome, Simulation};
 ///
 /// let mut simulation = Simulation::new(7, 3);
 /// let history = Rc::new(History::default());
@@ -24,8 +26,10 @@ use std::time::Duration;
 /// simulation.block_on(async move {
 ///     let client = Client::start(&servers, ConnectSettings::default()).unwrap();
 ///     let write = async { Ok(client.set_data("/", b"", None).await?.version) };
-///     shared.record("write", write, Error::is_outcome_unknown).await.unwrap();
+///     shared.record("write", write, Error::is_outcome_unknown).await.ok();
 /// });
+/// // A history in which no call succeeded is always linearizable.
+/// assert!(history.calls().iter().any(|call| matches!(call.outcome, Outcome::Ok(_))));
 /// history.assert_linearizable(0, |version, _write| {
 ///     *version += 1;
 ///     *version
@@ -34,27 +38,8 @@ use std::time::Duration;
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct History<O, R> {
-    /// In the order of their starts. `None` is a call that has certainly failed.
-    calls: Mutex<Vec<Option<Call<O, R>>>>,
-}
-
-#[derive(Debug)]
-struct Call<O, R> {
-    operation: O,
-    /// How many calls started earlier. Times cannot order calls, because computing takes no time.
-    number: usize,
-    /// The machine and the simulated time, if there is a simulation.
-    origin: Option<(usize, Duration)>,
-    /// `None` while the outcome is unknown.
-    reply: Option<Reply<R>>,
-}
-
-#[derive(Debug)]
-struct Reply<R> {
-    value: R,
-    /// The calls from this number on started after the reply.
-    next_call: usize,
-    time: Option<Duration>,
+    /// In the order of their starts.
+    calls: Mutex<Vec<Call<O, R>>>,
 }
 
 impl<O, R> Default for History<O, R> {
@@ -95,12 +80,22 @@ impl<O, R> History<O, R> {
         // A crash runs no destructors, so a call that was recorded any later could be missing.
         let number = self.start(operation);
         let result = call.await;
-        match &result {
-            Ok(reply) => self.finish(number, reply.clone()),
-            Err(error) if is_outcome_unknown(error) => {}
-            Err(_) => self.calls()[number] = None,
-        }
+        let outcome = match &result {
+            Ok(reply) => Outcome::Ok(reply.clone()),
+            Err(error) if is_outcome_unknown(error) => Outcome::Unknown,
+            Err(_) => Outcome::Failed,
+        };
+        self.finish(number, outcome);
         result
+    }
+
+    /// A copy of the calls so far, in the order of their starts, for a check of your own.
+    pub fn calls(&self) -> Vec<Call<O, R>>
+    where
+        O: Clone,
+        R: Clone,
+    {
+        self.lock().clone()
     }
 
     /// Asserts that the calls so far could have happened one at a time, each between its start and
@@ -110,11 +105,14 @@ impl<O, R> History<O, R> {
     /// It must be deterministic, and accept any operation in any state, since the search also
     /// tries wrong orders.
     ///
+    /// This passes if no call succeeded, so check that too with [`History::calls`].
+    ///
     /// # Panics
     /// - With `not linearizable`, the first call that no order explains, and the calls that
     ///   overlap it.
     /// - With `the search gave up` and advice, after a fixed amount of work: at most 200,000
     ///   partial orders. The same history always gets the same verdict.
+    ///   [`proptest!`](crate::proptest!) does not shrink such a case.
     #[track_caller]
     pub fn assert_linearizable<S>(&self, initial: S, model: impl Fn(&mut S, &O) -> R)
     where
@@ -122,82 +120,65 @@ impl<O, R> History<O, R> {
         R: Debug + PartialEq,
         S: Clone + Ord,
     {
-        let calls = self.calls();
-        let calls = || calls.iter().flatten();
+        let calls = self.lock();
+        let calls = || calls.iter().filter(|it| it.outcome != Outcome::Failed);
         match Search::new(calls()).run(initial, &model) {
             Verdict::Linearizable => {}
             Verdict::Unexplained(call, mut state) => {
                 let expected = model(&mut state, &call.operation);
                 let others = calls().filter(|it| it.overlaps(call));
-                let others: String = others.map(|it| format!("\n  {it}")).collect();
+                let others: String = others.map(|it| format!("\n  {}", it.row())).collect();
                 let others = if others.is_empty() { " none" } else { &others };
+                let call = call.row();
                 panic!(
                     "not linearizable: no order of the calls explains\n  {call}\n\
                      After one order that explains all earlier replies, the model replies \
                      {expected:?}.\nCalls that overlap it:{others}"
                 );
             }
-            Verdict::GaveUp(call) => panic!(
-                "the search gave up: there are too many orders to try, so the history may be right \
-                 or wrong. It has {} calls, {} of them with an unknown outcome. The search got as \
-                 far as\n  {call}\nKeep versions in the replies, make writes conditional, give \
-                 each znode its own history, or use fewer clients or incidents.",
-                calls().count(),
-                calls().filter(|it| it.reply.is_none()).count(),
-            ),
+            Verdict::GaveUp(call) => {
+                sim_core::internal::note_inconclusive();
+                panic!(
+                    "the search gave up: there are too many orders to try, so the history may be \
+                     right or wrong. It has {} calls, {} of them with an unknown outcome. The search \
+                     got as far as\n  {}\nRead often: a read settles the unknown writes before it. \
+                     You can also keep versions in the replies, make writes conditional, give each \
+                     znode its own history, use fewer clients or incidents, or check \
+                     `History::calls` yourself.",
+                    calls().count(),
+                    calls().filter(|it| it.reply().is_none()).count(),
+                    call.row(),
+                )
+            }
         }
     }
 
     fn start(&self, operation: O) -> usize {
-        let mut calls = self.calls();
+        let mut calls = self.lock();
         let number = calls.len();
-        calls.push(Some(Call {
+        let (client, started_at) = current_machine_and_time().unzip();
+        calls.push(Call {
             operation,
+            client,
+            outcome: Outcome::Unknown,
+            started_at,
+            returned_at: None,
             number,
-            origin: current_machine_and_time(),
-            reply: None,
-        }));
+            next_call: None,
+        });
         number
     }
 
-    fn finish(&self, number: usize, value: R) {
-        let mut calls = self.calls();
+    fn finish(&self, number: usize, outcome: Outcome<R>) {
+        let mut calls = self.lock();
         let next_call = calls.len();
-        let call = calls[number].as_mut().expect("a call returns only once");
-        call.reply = Some(Reply {
-            value,
-            next_call,
-            time: current_machine_and_time().map(|(_, time)| time),
-        });
+        let call = &mut calls[number];
+        call.outcome = outcome;
+        call.returned_at = current_machine_and_time().map(|(_, time)| time);
+        call.next_call = Some(next_call);
     }
 
-    fn calls(&self) -> MutexGuard<'_, Vec<Option<Call<O, R>>>> {
+    fn lock(&self) -> MutexGuard<'_, Vec<Call<O, R>>> {
         self.calls.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl<O, R> Call<O, R> {
-    fn precedes(&self, other: &Self) -> bool {
-        matches!(&self.reply, Some(reply) if reply.next_call <= other.number)
-    }
-
-    fn overlaps(&self, other: &Self) -> bool {
-        self.number != other.number && !self.precedes(other) && !other.precedes(self)
-    }
-}
-
-/// Looks like a row of the simulation's report, so that the call's requests are easy to find there.
-impl<O: Debug, R: Debug> fmt::Display for Call<O, R> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.origin {
-            Some((machine, time)) => write!(f, "{:>8.3} s  client {machine}", time.as_secs_f64())?,
-            None => write!(f, "call {}", self.number)?,
-        }
-        write!(f, ": {:?} -> ", self.operation)?;
-        let Some(Reply { value, time, .. }) = &self.reply else {
-            return f.write_str("outcome unknown");
-        };
-        write!(f, "{value:?}")?;
-        time.map_or(Ok(()), |it| write!(f, " (at {:.3} s)", it.as_secs_f64()))
     }
 }

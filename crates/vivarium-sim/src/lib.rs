@@ -12,7 +12,7 @@ mod simulation;
 mod timeline;
 mod workload;
 
-pub use history::History;
+pub use history::{Call, History, Outcome};
 pub use incidents::{Group, Step, incidents};
 #[doc(hidden)]
 pub use process::current_runtime;

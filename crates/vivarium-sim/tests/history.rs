@@ -3,7 +3,7 @@
 use futures::FutureExt;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::future::{pending, poll_fn, ready};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
@@ -196,7 +196,50 @@ fn unknown_reads_overwrites_and_equal_operations_do_not_reach_the_bound() {
 fn reaching_the_bound_gives_advice_and_claims_no_violation() {
     let message = failure_after_unknown_calls(|index| Op::Add(1 << (index % 24)));
     assert!(message.starts_with("the search gave up"), "{message}");
-    assert!(message.contains("fewer clients") && !message.contains("linearizable"));
+    assert!(message.contains("\nRead often") && !message.contains("linearizable"));
+}
+
+/// Runs a property of one case. Returns its report, and the
+/// arguments of its runs.
+fn report_of(body: impl Fn(u32)) -> (String, Vec<u32>) {
+    let config = ProptestConfig {
+        failure_persistence: None,
+        ..ProptestConfig::with_cases(1)
+    };
+    let tried = RefCell::new(Vec::new());
+    let report = failure(|| {
+        proptest!(config, |(size in 0..u32::MAX)| {
+            tried.borrow_mut().push(size);
+            body(size);
+        });
+    });
+    (report.unwrap(), tried.into_inner())
+}
+
+#[test]
+fn a_case_whose_search_gives_up_fails_without_being_shrunk() {
+    let (report, tried) = report_of(|_| {
+        let message = failure_after_unknown_calls(|index| Op::Add(1 << (index % 24)));
+        panic!("{message}");
+    });
+    assert!(report.starts_with("the search gave up"), "{report}");
+    assert!(report.contains("Input, not shrunk"), "{report}");
+    assert_eq!(tried.len(), 1);
+}
+
+#[test]
+fn a_candidate_that_gives_up_does_not_replace_a_real_failure() {
+    let (report, tried) = report_of(|size| {
+        assert!(size < 10, "a real failure");
+        sim_core::internal::note_inconclusive();
+        panic!("in any words");
+    });
+    assert!(tried.iter().any(|size| *size < 10));
+    assert!(report.starts_with("a real failure"), "{report}");
+    assert!(
+        report.contains("Minimal failing input: size = 10"),
+        "{report}"
+    );
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 mod applications;
 mod boundary;
+mod calls;
 mod careless;
 mod client;
 mod consistency;
@@ -22,6 +23,7 @@ mod mutants;
 mod network;
 mod register;
 mod reports;
+mod set;
 mod silent;
 mod single_faults;
 #[path = "../examples/worker.rs"]

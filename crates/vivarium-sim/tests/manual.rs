@@ -1,4 +1,4 @@
-//! `docs/properties.md` shows the register's code and its real output.
+//! `docs/properties.md` shows tested code and its real output.
 
 const PAGE: &str = include_str!("../../../docs/properties.md");
 
@@ -8,16 +8,19 @@ fn first_block(language: &str) -> &'static str {
 }
 
 #[test]
-fn the_page_shows_the_tested_register() {
-    let source = include_str!("register.rs").replace("pub(crate) ", "");
-    let lines = source.lines().skip(2);
-    let tested: Vec<_> = lines.filter(|it| !it.contains("proptest_config")).collect();
-    assert_eq!(first_block("rust").lines().collect::<Vec<_>>(), tested);
+fn the_page_shows_the_tested_register_and_set() {
+    for source in [include_str!("register.rs"), include_str!("set.rs")] {
+        let source = source.replace("pub(crate) ", "");
+        let lines = source.lines().skip(2);
+        let tested: Vec<_> = lines.filter(|it| !it.contains("proptest_config")).collect();
+        let block = format!("```rust\n{}\n```", tested.join("\n"));
+        assert!(PAGE.contains(&block), "the page lacks:\n{block}");
+    }
 }
 
 #[cfg(mutants)]
 mod with_mutants {
-    use crate::{history::failure, register::check_register};
+    use crate::{history::failure, register::check_register, set::check_set};
     use proptest::prelude::{Just, ProptestConfig};
     use vivarium_sim::{Group::*, Step, Step::*, proptest};
 
@@ -75,5 +78,13 @@ mod with_mutants {
             &[AwaitWrite, AwaitReply, PowerLoss(Servers)],
         );
         assert!(reports.any(|it| it.starts_with("not linearizable")));
+    }
+
+    #[test]
+    fn the_set_detects_a_lost_element() {
+        zk_types::activate_mutant("no-fsync-before-ack");
+        let steps = [AwaitWrite, AwaitReply, PowerLoss(Servers)];
+        let mut reports = (0..400).filter_map(|seed| failure(|| check_set(seed, &steps)));
+        assert!(reports.any(|it| it.contains("is lost")));
     }
 }

@@ -24,6 +24,8 @@ pub(super) struct RandomFault {
 pub(super) struct Attempt {
     pub(super) result: TestCaseResult,
     pub(super) inputs: String,
+    /// Whether a check gave up, so that the failure shows no bug.
+    pub(super) is_inconclusive: bool,
     pub(super) random_faults: Vec<RandomFault>,
     /// Whether `random_faults` are given, rather than drawn.
     is_scheduled: bool,
@@ -80,6 +82,12 @@ pub fn note_random_fault(offset: Micros, fault: Fault) {
     });
 }
 
+/// Says that the run is about to fail only because a check has given up. Such a run is slow and
+/// shows no bug, so it is not shrunk, and does not replace a real failure.
+pub fn note_inconclusive() {
+    with_current(|it| it.is_inconclusive = true);
+}
+
 /// The hook is shared by all tests of the process, so it passes on panics outside a property.
 fn hold_back_panic_messages() {
     static HOOK: Once = Once::new();
@@ -101,6 +109,7 @@ impl Attempt {
         let outer = CURRENT.replace(Some(Attempt {
             result: Ok(()),
             inputs: String::new(),
+            is_inconclusive: false,
             is_scheduled: schedule.is_some(),
             random_faults: schedule.unwrap_or_default(),
             periods: 0,

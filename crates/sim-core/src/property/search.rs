@@ -27,6 +27,7 @@ enum Phase {
     Faults(Shrinking<RandomFault>),
     Minimal,
     Unrepeatable,
+    Inconclusive,
 }
 
 impl<'a> Search<'a> {
@@ -45,13 +46,16 @@ impl<'a> Search<'a> {
         let schedule = match &self.phase {
             // The case has crashed an earlier process, or has timed out.
             Phase::Repetition if is_shrinking && self.smallest.is_none() => return Ok(()),
-            Phase::Minimal | Phase::Unrepeatable => return Ok(()),
+            Phase::Minimal | Phase::Unrepeatable | Phase::Inconclusive => return Ok(()),
             Phase::Repetition | Phase::Argument(_) => None,
             Phase::Faults(faults) => Some(faults.current()),
         };
         let attempt = Attempt::run(&*self.test, schedule);
-        let has_failed = attempt.has_failed();
+        let has_failed = attempt.has_failed() && !(is_shrinking && attempt.is_inconclusive);
         if has_failed {
+            if attempt.is_inconclusive {
+                self.phase = Phase::Inconclusive;
+            }
             self.smallest = Some(attempt);
         } else if !is_shrinking {
             return attempt.result;
@@ -83,7 +87,7 @@ impl<'a> Search<'a> {
                     }
                     Phase::Minimal
                 }
-                Phase::Minimal | Phase::Unrepeatable => return,
+                Phase::Minimal | Phase::Unrepeatable | Phase::Inconclusive => return,
             };
             has_failed = true;
         }
@@ -99,6 +103,10 @@ impl<'a> Search<'a> {
         }
         self.drawn = smallest.random_faults.len();
         Phase::Faults(Shrinking::new(smallest.random_faults.clone(), None))
+    }
+
+    pub(super) fn will_shrink(&self) -> bool {
+        !matches!(self.phase, Phase::Inconclusive)
     }
 
     pub(super) fn inputs(&self) -> String {
@@ -124,7 +132,9 @@ impl<'a> Search<'a> {
                 "\nInput: {inputs}\nIt passed when it was run again, so it was not shrunk. Something other than the \
                  seed decides the run, such as a HashMap, the real time or an earlier case."
             ),
-            (Phase::Repetition, _) => write!(text, "\nInput, not shrunk: {inputs}"),
+            (Phase::Repetition | Phase::Inconclusive, _) => {
+                write!(text, "\nInput, not shrunk: {inputs}")
+            }
             _ => write!(
                 text,
                 "\nInput: {inputs}\nShrinking stopped at `max_shrink_iters` or `max_shrink_time`."

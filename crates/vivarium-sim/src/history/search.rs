@@ -62,8 +62,8 @@ enum Extension {
 
 impl<'a, O: PartialEq, R: PartialEq, S: Clone + Ord> Search<'a, O, R, S> {
     pub(super) fn new(calls: impl Iterator<Item = &'a Call<O, R>>) -> Self {
-        let (mut answered, unknown): (Vec<_>, Vec<_>) = calls.partition(|it| it.reply.is_some());
-        answered.sort_by_key(|call| call.reply.as_ref().map(|it| (it.next_call, it.time)));
+        let (mut answered, unknown): (Vec<_>, Vec<_>) = calls.partition(|it| it.reply().is_some());
+        answered.sort_by_key(|call| (call.next_call, call.returned_at));
         let mut concurrent = vec![Vec::new(); answered.len()];
         for (index, call) in answered.iter().enumerate() {
             let first = answered.partition_point(|it| it.precedes(call));
@@ -128,7 +128,7 @@ impl<'a, O: PartialEq, R: PartialEq, S: Clone + Ord> Search<'a, O, R, S> {
             self.steps += 1;
             let (call, mut position) = (self.answered[index], order.position.clone());
             let expected = model(&mut position.state, &call.operation);
-            if call.reply.as_ref().is_some_and(|it| it.value == expected) {
+            if call.reply() == Some(&expected) {
                 position.later.insert(index);
                 while position.later.remove(&position.first_missing) {
                     position.first_missing += 1;
