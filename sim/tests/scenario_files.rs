@@ -309,3 +309,19 @@ fn a_wrong_value_of_any_knob_is_answered_with_a_valid_example() {
         }
     }
 }
+
+#[test]
+fn a_first_counter_is_accepted_only_if_it_works() {
+    let read = |value: &str| Scenario::read(&format!("knob first_counter = {value}"));
+    let error = read("100000").unwrap_err().what;
+    let example = error.rsplit_once("= ").unwrap().1.trim_end_matches('`');
+    for value in ["null", "1", example, "4294901609"] {
+        let lines = format!("knob first_counter = {value}\nat 1s: c1 create /a null -> created");
+        assert_eq!(
+            crate::expected_lines::play(&lines).surprise,
+            None,
+            "{value}"
+        );
+    }
+    assert!(["0", "2", "4294967295"].iter().all(|it| read(it).is_err()));
+}

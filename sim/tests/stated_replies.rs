@@ -52,6 +52,65 @@ fn a_reply_after_the_faults_is_no_reply() {
 }
 
 #[test]
+fn a_deadline_counts_from_its_line_and_replaces_the_end_of_the_faults() {
+    // The reply comes a little after 4 s.
+    let outage = "at 1s: crash s1 process back 3s\nat 1s: crash s2 process back 3s";
+    for (end, trigger) in [
+        ("9s", "at 2s"),
+        ("4s", "at 2s"),
+        ("9s", "at 2s: crash s3 process back 1ms\nwhen s3 down"),
+    ] {
+        let failure = |reply| {
+            let request = format!("{trigger}: c2 create /a null -> {reply}");
+            let lines = format!("{outage}\n{request}\nfaults end at {end}");
+            let scenario =
+                Scenario::read(&format!("ensemble 3 servers 2 clients\n{lines}")).unwrap();
+            let printed = Scenario::read(&scenario.print().unwrap()).unwrap();
+            assert_eq!(printed.script.ops, scenario.script.ops);
+            play(&lines).surprise
+        };
+        assert_eq!(failure("created within 3.5s"), None);
+        assert_eq!(failure("no reply   within\t1s if possible"), None);
+        assert!(
+            failure("created within 1s")
+                .unwrap()
+                .contains("by its deadline at 3.0")
+        );
+        assert!(
+            failure("no reply within 3.5s")
+                .unwrap()
+                .contains("was answered `created")
+        );
+    }
+}
+
+#[test]
+fn only_a_final_unquoted_time_is_a_deadline() {
+    let lines = r#"at 1s: c1 create "/a within 1us" "x within 1us" -> created /a within 1us within 1s
+        at 1s: c1 get "/a within 1us" -> "x within 1us"
+        at 1s: c1 ls / -> [a within 1us, zookeeper]
+        at 1s: c1 create "/b within reach" null -> created /b within reach"#;
+    assert_eq!(play(lines).surprise, None);
+    let warnings = Scenario::read(lines).unwrap().warnings;
+    assert_eq!(Vec::from_iter(warnings.iter().map(|it| it.line)), [4]);
+}
+
+#[test]
+fn a_login_lasts_through_later_connections_and_sessions() {
+    let lines = r#"at 1s: c1 create /a "x" acl r creator -> error InvalidAcl
+        at 1s: c1 auth "user:password"
+        at 1s: c1 create /a "x" acl r creator -> created
+        at 1.1s: c1 set /a "y" -> error NoAuth
+        at 1.2s: disconnect c1 to c1 for 1ms
+        at 1.4s: c1 get /a -> "x"
+        at 1.5s: c1 close
+        at 1.7s: c1 get /a -> "x""#;
+    assert_eq!(play(lines).surprise, None);
+    let scenario = Scenario::read(lines).unwrap();
+    assert_eq!(Scenario::read(&scenario.print().unwrap()), Ok(scenario));
+}
+
+#[test]
 fn a_skipped_request_is_not_checked() {
     let outcome = play("at 1s: pause c1 for 1ms\nat 1s: c1 sync / -> error if possible");
     assert_eq!((outcome.skipped.len(), outcome.surprise), (1, None));
@@ -63,7 +122,9 @@ fn a_reply_that_cannot_be_checked_is_refused() {
         "c1 sync / ->",
         "c1 sync / -> if possible",
         "c1 sync / if possible -> ok",
+        "c1 sync / -> within 1s",
         "c1 close -> ok",
+        "c1 auth \"a:b\" -> ok",
         "crash s1 -> ok",
         "c1 create /a null -> ok\nknob neighbours = true",
     ] {

@@ -39,7 +39,7 @@ pub struct Playback {
     /// Faults that have had no effect yet.
     pub(crate) awaited: Vec<(Awaited, Line)>,
     skipped: Vec<Skipped>,
-    /// From then on, a reply is too late to count as a stated one.
+    /// From then on, a reply is too late to count as a stated one, unless that has its own deadline.
     pub(crate) have_faults_ended: bool,
     /// The complaints about stated replies, by line number.
     wrong_replies: BTreeMap<usize, String>,
@@ -72,6 +72,7 @@ impl Playback {
             Ask::Request(_) => self.unanswered.push((ticket, op)),
             // The client's next state shows the outcome.
             Ask::Close => settle(transcript, op.at, &op, "closing"),
+            Ask::Auth(_) => settle(transcript, op.at, &op, "authenticating"),
         }
     }
 
@@ -90,14 +91,18 @@ impl Playback {
         let reply = replies::reply_text(result);
         settle(transcript, now, &op, &reply);
         let seen = format!("was answered `{reply}` at {}", seconds(now));
-        if self.have_faults_ended {
-            self.check_reply(
-                &op.line,
-                None,
-                &format!("got no reply before the faults ended; it {seen}"),
-            );
-        } else {
-            self.check_reply(&op.line, Some(&reply), &seen);
+        let missed = match op.line.reply.as_ref().and_then(|it| it.within) {
+            Some(within) => {
+                let deadline = op.at.saturating_add(within);
+                (now > deadline).then(|| format!("by its deadline at {}", seconds(deadline)))
+            }
+            None => (self.have_faults_ended).then(|| "before the faults ended".to_owned()),
+        };
+        match missed {
+            Some(when) => {
+                self.check_reply(&op.line, None, &format!("got no reply {when}; it {seen}"))
+            }
+            None => self.check_reply(&op.line, Some(&reply), &seen),
         }
     }
 

@@ -94,7 +94,7 @@ impl Clients {
         };
         let create = match ask {
             Ask::Request(ClientRequest::Create(create)) => Some(create.clone()),
-            Ask::Request(_) | Ask::Close => None,
+            Ask::Request(_) | Ask::Close | Ask::Auth(_) => None,
         };
         self.dialled += 1;
         let socket = SocketId::Client(self.dialled);

@@ -36,7 +36,7 @@ impl Script {
     }
 }
 
-/// A request of a client, or the end of its session.
+/// A request of a client, a login, or the end of its session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Op {
     pub at: Micros,
@@ -84,4 +84,6 @@ pub enum Ask {
     Request(ClientRequest),
     /// Close the session; the client opens a new session after a while.
     Close,
+    /// Present this `user:password` with the scheme `digest`, also in later sessions.
+    Auth(Vec<u8>),
 }

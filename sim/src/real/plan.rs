@@ -172,7 +172,7 @@ impl Plan {
             timed.push((
                 op.at * slower,
                 Operation::Ask { client, ask },
-                op.line.clone(),
+                stretched(&op.line, slower),
             ));
         }
         for injection in &scenario.script.faults {
@@ -191,7 +191,7 @@ impl Plan {
                 }),
                 What::Do(fault) => translator.operation(fault),
             };
-            anchored.extend(operation.map(|it| (line.fact, it, line.line.clone())));
+            anchored.extend(operation.map(|it| (line.fact, it, stretched(&line.line, slower))));
         }
         if !translator.refused.is_empty() {
             return Err(translator.refused);
@@ -274,6 +274,15 @@ impl Plan {
             milder,
         }
     }
+}
+
+/// A line whose deadline, if it has one, is `slower` times as long.
+fn stretched(line: &Line, slower: u64) -> Line {
+    let mut line = line.clone();
+    if let Some(within) = line.reply.as_mut().and_then(|it| it.within.as_mut()) {
+        *within = within.saturating_mul(slower);
+    }
+    line
 }
 
 /// Whether Apache handles a request as Vivarium does.

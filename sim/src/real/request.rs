@@ -10,6 +10,8 @@ pub struct SentRequest {
     pub line: Line,
     /// The request as a transcript shows it.
     pub text: String,
+    /// When its line ran.
+    pub sent_at: Micros,
     /// The time and the text of its reply, once that has come.
     pub reply: Option<(Micros, String)>,
 }
@@ -18,7 +20,11 @@ impl SentRequest {
     /// Why the scenario fails because of this request; `None` unless its stated reply is wrong.
     pub fn complaint(&self, faults_end: Micros) -> Option<String> {
         let stated = self.line.reply.as_ref()?;
-        let in_time = self.reply.as_ref().filter(|(at, _)| *at < faults_end);
+        let (end, limit) = match stated.within {
+            Some(within) => (self.sent_at.saturating_add(within), "its deadline"),
+            None => (faults_end, "the faults ended"),
+        };
+        let in_time = self.reply.as_ref().filter(|(at, _)| *at < end);
         if stated.matches(in_time.map(|(_, reply)| reply.as_str())) {
             return None;
         }
@@ -27,16 +33,16 @@ impl SentRequest {
         let Some((at, reply)) = &self.reply else {
             return Some(format!("{line} was never answered"));
         };
-        let (at, end) = (seconds(*at), seconds(faults_end));
+        let (at, end) = (seconds(*at), seconds(end));
         Some(if in_time.is_some() {
             format!("{line} was answered `{reply}` at {at}")
         } else if stated.matches(Some(reply)) {
             format!(
-                "{line} was answered as stated, but late: at {at}, after the faults ended at \
+                "{line} was answered as stated, but late: at {at}, after {limit} at \
                  {end}; if the servers were only slow, use a larger `--slower`"
             )
         } else {
-            format!("{line} was answered `{reply}` at {at}, after the faults ended at {end}")
+            format!("{line} was answered `{reply}` at {at}, after {limit} at {end}")
         })
     }
 }
@@ -57,19 +63,22 @@ mod tests {
         let request = SentRequest {
             line: script.ops.remove(0).line,
             text: "sync /".to_owned(),
+            sent_at: 1_000_000,
             reply: reply.map(|(at, text)| (at, text.to_owned())),
         };
         request.complaint(script.knobs.faults_end)
     }
 
     #[test]
-    fn only_a_reply_before_the_faults_end_counts() {
+    fn only_a_reply_in_time_counts() {
         let (early, late) = (Some((1_500_000, "ok")), Some((2_000_000, "ok")));
         for (stated, reply) in [
             ("", None),
             (" -> ok", early),
             (" -> no reply", late),
             (" -> no reply", None),
+            (" -> ok within 3s", late),
+            (" -> no reply within 400ms", early),
         ] {
             assert_eq!(complaint(stated, reply), None, "{stated}");
         }
@@ -79,6 +88,12 @@ mod tests {
             (" -> ok", late, "as stated, but late"),
             (" -> error", late, "`ok` at 2.000 s, after the faults"),
             (" -> ok", None, "never answered"),
+            (
+                " -> ok within 400ms",
+                early,
+                "after its deadline at 1.400 s",
+            ),
+            (" -> no reply within 3s", late, "`ok` at 2.000 s"),
         ] {
             let text = complaint(stated, reply).expect(stated);
             assert!(

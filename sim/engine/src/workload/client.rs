@@ -17,7 +17,7 @@ use crate::event::Event;
 use crate::host::Context;
 use crate::workload::recipe_client::RecipeClient;
 use crate::{panics, workload};
-use client_core::{Client, ClientError, ClientRequest, Input, Response, Roster, Ticket};
+use client_core::{Auth, Client, ClientError, ClientRequest, Input, Response, Roster, Ticket};
 use sim_core::internal::{
     ConnNumber, Domain, Key, Micros, Noise, Rng, Side, SocketEvent, SocketIo,
 };
@@ -56,6 +56,8 @@ pub(crate) struct SimClient {
     node: usize,
     tick: Micros,
     machine: Client,
+    /// The credentials that a script has added.
+    logins: Vec<Auth>,
     /// The number of earlier sessions.
     generation: u64,
     conn: Option<ConnNumber>,
@@ -113,6 +115,7 @@ impl SimClient {
             node: settings.servers + index,
             tick: settings.tick,
             machine,
+            logins: Vec::new(),
             generation: 0,
             conn: None,
             is_connected: false,
@@ -277,6 +280,14 @@ impl SimClient {
             Ask::Close => {
                 self.is_closing = true;
                 self.handle(Input::Close, taps, cx)
+            }
+            Ask::Auth(login) => {
+                let auth = Auth {
+                    scheme: "digest".to_owned(),
+                    auth: login.clone(),
+                };
+                self.logins.push(auth.clone());
+                self.handle(Input::AddAuth(auth), taps, cx)
             }
         }
     }
@@ -533,6 +544,9 @@ impl SimClient {
         self.pending.clear();
         self.watches.session_over();
         self.health_check = HealthCheck::Ready;
+        for auth in self.logins.clone() {
+            self.handle(Input::AddAuth(auth), taps, cx)?;
+        }
         self.go_home(taps, cx)?;
         self.handle(Input::Timeout, taps, cx)
     }

@@ -468,7 +468,7 @@ mod tests {
             for ask in next(rng, &weights, &Known::default(), 3, count) {
                 match ask {
                     Ask::Request(request) => requests.push(request),
-                    Ask::Close => panic!("no recipe closes a session"),
+                    Ask::Close | Ask::Auth(_) => panic!("a pattern has only requests"),
                 }
             }
         }

@@ -5,6 +5,7 @@ use super::layout::escape_controls;
 use crate::settings::Settings;
 use crate::words::{Parsed, invalid};
 use serde_json::{Map, Value};
+use zk_types::Zxid;
 
 /// `text` is what follows the word `knob`.
 pub(super) fn read(settings: &mut Settings, text: &str) -> Parsed<()> {
@@ -59,8 +60,9 @@ fn by_name(settings: &Settings) -> Map<String, Value> {
 fn example(knob: &str) -> String {
     let example = match knob {
         "read_only" => r#""on""#,
+        "first_counter" => return Zxid::LATE_FIRST_COUNTERS[0].to_string(),
         "failover_timeout" | "scrub_interval" | "undo_window" | "probes" | "adversary"
-        | "first_counter" | "turn_budget" => "100000",
+        | "turn_budget" => "100000",
         "weights" => "[2,1,1]",
         "earlier_handshakes" => "[0]",
         "memory_limits" => "[1048576,1048576,1048576]",
@@ -84,11 +86,19 @@ fn check_range(knob: &str, value: &Value) -> Parsed<()> {
     if knob == "degraded" && clients.any(|client| client["server"] == 0) {
         return invalid(format_args!("servers are numbered from 1"));
     }
+    let [middle, late] = Zxid::LATE_FIRST_COUNTERS.map(u64::from);
+    if knob == "first_counter"
+        && value
+            .as_u64()
+            .is_some_and(|it| ![1, middle, late].contains(&it))
+    {
+        return invalid(format_args!("`{knob}` must be null, 1, {middle} or {late}"));
+    }
     let (least, unit) = match knob {
         "tick" | "failover_timeout" => (1_000, " microseconds"),
         "scrub_interval" | "think_time" => (1, " microsecond"),
         "servers" | "init_limit" | "sync_limit" | "backlog_bytes_max" | "chunk_bytes"
-        | "counter_max" | "first_counter" | "watch_batch" => (1, ""),
+        | "counter_max" | "watch_batch" => (1, ""),
         _ => return Ok(()),
     };
     if value.as_u64().is_some_and(|value| value < least) {

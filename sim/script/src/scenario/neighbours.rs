@@ -47,7 +47,7 @@ fn is_supported(ask: &Ask, created: &mut BTreeSet<String>) -> bool {
         Ask::Request(ClientRequest::Create(create)) => {
             create.mode == CreateMode::Persistent && created.insert(create.path.clone())
         }
-        Ask::Request(_) => false,
+        Ask::Request(_) | Ask::Auth(_) => false,
     }
 }
 

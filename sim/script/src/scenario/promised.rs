@@ -106,7 +106,7 @@ fn is_reply_to_scripted(text: &str, scenario: &Scenario) -> bool {
 fn fits_request(text: &str) -> bool {
     let Some((request, reply)) = split_once_unquoted(text, " -> ") else {
         // One of these endings completes a request that lacks its arguments.
-        let endings = ["", "null", "any", "r", "1"];
+        let endings = ["", "null", "any", "r", "1", "\":\""];
         return split_once_unquoted(text, "->").is_none()
             && ["", "/"].iter().any(|path| {
                 endings.iter().any(|ending| {
@@ -135,7 +135,7 @@ fn as_printed(request: &str) -> Option<String> {
 
 fn fits_reply(reply: &str, verb: &str) -> bool {
     let is_success = match verb {
-        "close" => return false,
+        "close" | "auth" => return false,
         "create" => fits(reply, "created PATH"),
         "set" | "setacl" => fits(reply, "ok, version N"),
         "exists" => fits(reply, "exists, version N") || fits(reply, "does not exist"),

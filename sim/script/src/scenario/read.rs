@@ -147,6 +147,9 @@ impl Scenario {
                             .to_owned();
                     self.warnings.push(ReadError { line: number, what });
                 }
+                if let Some(what) = reply.as_ref().and_then(StatedReply::warning) {
+                    self.warnings.push(ReadError { line: number, what });
+                }
                 let line = Line {
                     number,
                     text: text.to_owned(),
@@ -309,13 +312,16 @@ fn read_action(line: &str) -> Parsed<(What, Option<StatedReply>)> {
     }
     let reply = match (&ask, words.offset().map(|at| &rest[at..])) {
         (_, None) => return invalid("expected a reply after `->`, such as `ok` or `no reply`"),
-        (Ask::Request(_), Some(reply)) => Some(StatedReply::new(reply)),
+        (Ask::Request(_), Some(reply)) => Some(StatedReply::read(reply)?),
         // The transcript says this of every `close`, so there is nothing to check.
         (Ask::Close, Some("closing")) => None,
         (Ask::Close, Some(_)) => {
             return invalid(format_args!(
                 "`close` has no reply to state; write `expect {first} has closed its session`"
             ));
+        }
+        (Ask::Auth(_), Some(_)) => {
+            return invalid("`auth` has no reply to state; check the reply to a later request");
         }
     };
     Ok((What::Ask { client, ask }, reply))

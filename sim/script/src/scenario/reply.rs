@@ -1,33 +1,74 @@
 //! The reply that a request states, and the names of errors in replies.
 
 use super::layout::{begins_with, parts, with_single_spaces};
+use crate::words::{Parsed, Time, Word, Words, duration, invalid};
 use client_core::{ClientError, PartError};
 use core::fmt;
+use sim_core::internal::Micros;
 use zk_types::ErrorCode;
 
 const NO_REPLY: &str = "no reply";
 
-/// The beginning of the reply that a request must get before the faults end, or `no reply`.
+/// The beginning of the reply that a request must get in time, or `no reply`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StatedReply(String);
+pub struct StatedReply {
+    text: String,
+    /// How long after the request its deadline is. Without this, the deadline is `faults end`.
+    pub within: Option<Micros>,
+}
 
 impl StatedReply {
-    pub(super) fn new(text: &str) -> Self {
-        StatedReply(with_single_spaces(text))
+    /// `text` is what follows the `->`. Only its last two words can be a deadline.
+    pub(super) fn read(text: &str) -> Parsed<Self> {
+        let (text, within) = match split_within(text)? {
+            Some((reply, Ok(time))) => (reply, Some(time)),
+            Some((_, Err(_))) | None => (text, None),
+        };
+        if text.is_empty() {
+            return invalid("expected a reply after `->`, such as `ok` or `no reply`");
+        }
+        let text = with_single_spaces(text);
+        Ok(StatedReply { text, within })
     }
 
-    /// `reply` is the transcript's text after `-> `, or `None` if none came before the faults ended.
+    /// Why an ending that looks like a deadline is none.
+    pub(super) fn warning(&self) -> Option<String> {
+        let error = split_within(&self.text).ok()??.1.err()?;
+        Some(format!(
+            "this `within` is part of the reply, not a deadline: {error}"
+        ))
+    }
+
+    /// `reply` is the transcript's text after `-> `, or `None` if none came in time.
     pub fn matches(&self, reply: Option<&str>) -> bool {
         match reply {
-            Some(reply) => reply_begins_with(&with_single_spaces(reply), &self.0),
-            None => self.0 == NO_REPLY,
+            Some(reply) => reply_begins_with(&with_single_spaces(reply), &self.text),
+            None => self.text == NO_REPLY,
         }
     }
 }
 
+/// If the last two words are an unquoted `within` and another, returns the text before them and the
+/// last one as a time.
+fn split_within(text: &str) -> Parsed<Option<(&str, Parsed<Micros>)>> {
+    let words = &mut Words::of(text)?;
+    while let (Some(at), Some(word)) = (words.offset(), words.next()) {
+        let rest = &mut words.clone();
+        if word == Word::Plain("within".to_owned())
+            && let Some(Word::Plain(time)) = rest.next()
+            && rest.is_at_end()
+        {
+            return Ok(Some((text[..at].trim_end(), duration(&time))));
+        }
+    }
+    Ok(None)
+}
+
 impl fmt::Display for StatedReply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        f.write_str(&self.text)?;
+        self.within
+            .map_or(Ok(()), |time| write!(f, " within {}", Time(time)))
     }
 }
 

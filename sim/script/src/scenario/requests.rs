@@ -13,6 +13,7 @@ pub(super) fn read(words: &mut Words) -> Parsed<Ask> {
     let verb = words.word("a request")?;
     let request = match verb.as_str() {
         "close" => return Ok(Ask::Close),
+        "auth" => return read_auth(words),
         "create" => ClientRequest::Create(read_create(words)?),
         "delete" => ClientRequest::Delete {
             path: words.word("a path")?,
@@ -81,8 +82,10 @@ pub(super) fn read(words: &mut Words) -> Parsed<Ask> {
 /// If the request has no syntax.
 #[expect(clippy::wildcard_enum_match_arm, reason = "the rest is in `rare`")]
 pub fn print(ask: &Ask) -> Result<String, String> {
-    let Ask::Request(request) = ask else {
-        return Ok("close".to_owned());
+    let request = match ask {
+        Ask::Request(request) => request,
+        Ask::Close => return Ok("close".to_owned()),
+        Ask::Auth(login) => return Ok(format!("auth {}", Quoted(login))),
     };
     let words = match request {
         ClientRequest::Create(create) => print_create(create)?,
@@ -132,6 +135,13 @@ pub fn print(ask: &Ask) -> Result<String, String> {
         }
     };
     Ok(words)
+}
+
+fn read_auth(words: &mut Words) -> Parsed<Ask> {
+    match words.next() {
+        Some(Word::Quoted(login)) if login.contains(&b':') => Ok(Ask::Auth(login)),
+        _ => invalid("expected a quoted login after `auth`, such as \"user:password\""),
+    }
 }
 
 #[expect(

@@ -1,8 +1,8 @@
 //! A `client-core` client on a real socket, whose traffic is captured.
 
 use client_core::{
-    Client, ClientConfig, ClientRequest, ConnectionState, End, EventKind, Input, Output, Roster,
-    Ticket, Unreachable, WatchedEvent,
+    Auth, Client, ClientConfig, ClientRequest, ConnectionState, End, EventKind, Input, Output,
+    Roster, Ticket, Unreachable, WatchedEvent,
 };
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
@@ -56,6 +56,8 @@ pub(crate) struct RealClient {
     /// The server of the latest connection.
     dialled: usize,
     machine: Client,
+    /// The credentials that the scenario has added.
+    logins: Vec<Auth>,
     timeout: Micros,
     socket: Option<TcpStream>,
     /// Whether the connection was cut, and the paused client has yet to notice.
@@ -79,6 +81,7 @@ impl RealClient {
     pub(crate) fn new(index: usize, servers: Vec<(usize, SocketAddr)>, timeout: Micros) -> Self {
         RealClient {
             machine: machine(index, 0, servers.len(), timeout),
+            logins: Vec::new(),
             index,
             servers,
             timeout,
@@ -157,6 +160,7 @@ impl RealClient {
             let request = SentRequest {
                 line: line.clone(),
                 text: print_request(ask).unwrap_or_else(|_| "a request".to_owned()),
+                sent_at: now,
                 reply: None,
             };
             self.requests.insert(ticket, request);
@@ -168,6 +172,16 @@ impl RealClient {
                 // The client's next state shows the outcome.
                 self.record_reply(ticket, now, "closing".to_owned());
                 self.handle(Input::Close, now, capture);
+            }
+            Ask::Auth(login) => {
+                self.next_ticket += 1;
+                self.record_reply(ticket, now, "authenticating".to_owned());
+                let auth = Auth {
+                    scheme: "digest".to_owned(),
+                    auth: login.clone(),
+                };
+                self.logins.push(auth.clone());
+                self.handle(Input::AddAuth(auth), now, capture);
             }
         }
     }
@@ -217,6 +231,9 @@ impl RealClient {
         self.pending = 0;
         let servers = self.servers.len();
         self.machine = machine(self.index, self.generation, servers, self.timeout);
+        for auth in self.logins.clone() {
+            self.handle(Input::AddAuth(auth), now, capture);
+        }
         let home = self.home.take();
         self.point_at(home, now, capture);
         self.handle(Input::Timeout, now, capture);

@@ -152,3 +152,12 @@ fn what_real_servers_cannot_do_is_named_line_by_line() {
     let both = "at 1s: suggest s1 s2\nwhen s1 down: suggest s1 s2";
     assert_eq!(plan(both, 1).expect_err("neither").len(), 2);
 }
+
+#[test]
+fn slower_servers_have_later_deadlines() {
+    let lines = "at 1s: c1 sync / -> ok within 2s\nwhen s1 down: c1 sync / -> no reply within 1ms";
+    let plan = plan(lines, 10).expect("a valid plan");
+    let within = |line: &sim_script::script::Line| line.reply.as_ref()?.within;
+    assert_eq!(within(&plan.timed[0].2), Some(20_000_000));
+    assert_eq!(within(&plan.anchored[0].2), Some(10_000));
+}
