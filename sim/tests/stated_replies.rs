@@ -101,6 +101,7 @@ fn a_login_lasts_through_later_connections_and_sessions() {
         at 1s: c1 auth "user:password"
         at 1s: c1 create /a "x" acl r creator -> created
         at 1.1s: c1 set /a "y" -> error NoAuth
+        at 1.1s: c1 setacl / cdrwa creator -> ok
         at 1.2s: disconnect c1 to c1 for 1ms
         at 1.4s: c1 get /a -> "x"
         at 1.5s: c1 close

@@ -136,7 +136,8 @@ impl SimClient {
         self.finish_round_if_complete();
     }
 
-    /// Stops waiting for the watch event of a write that was rejected at the server's memory limit.
+    /// Stops waiting for the watch event of a write that was rejected at the server's memory limit,
+    /// or because a scenario has protected the root.
     pub(super) fn excuse_event(&mut self, ticket: Ticket) {
         if let HealthCheck::Changed { change, fired, .. } = &mut self.health_check
             && *change == ticket

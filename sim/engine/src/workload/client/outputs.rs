@@ -139,6 +139,9 @@ impl SimClient {
                         self.excuse_event(ticket);
                         self.record(now, self.dialled, Incident::RefusedForMemory);
                     }
+                    if let Err(ClientError::Server(ErrorCode::NoAuth)) = result {
+                        self.excuse_event(ticket);
+                    }
                     self.advance_health_check(ticket, is_served, &request);
                 }
                 Output::Event { event, watchers } => {
