@@ -98,6 +98,60 @@ mod violations {
         }
     }
 
+    fn story(mutant: &str, scenario: &str) -> String {
+        with_mutant(mutant, scenario).header.story.join("\n")
+    }
+
+    #[test]
+    fn a_lost_watch_shows_the_reconnections_of_its_client() {
+        let story = story(
+            "rearmed-data-watch-misses-changes",
+            "ensemble 3 servers 2 clients\nat 1s: c1 create /a null\nat 1s: c1 get /a watching\n\
+             at 2s: disconnect c1 to c1 for 500ms\nat 2.1s: c2 set /a null\nfaults end at 3s",
+        );
+        for words in ["connect session", "setWatches"] {
+            assert!(story.contains(words), "no `{words}` in {story}");
+        }
+    }
+
+    #[test]
+    fn a_wrong_permission_shows_the_acl_before_the_request_and_the_identities() {
+        let scenario = "at 1s: c1 auth \"me:secret\"\nat 1s: c1 create /a null acl rw\n\
+                        at 2s: c1 setacl /a cdrwa\nfaults end at 3s";
+        let story = story("writers-set-acls", scenario);
+        for words in ["/a had the ACL [world:anyone:3]", "[ip:10.0.", "digest:me:"] {
+            assert!(story.contains(words), "no `{words}` in {story}");
+        }
+        sim::activate("writers-set-acls");
+        let report = sim::run_scenario(&Scenario::read(scenario).unwrap()).report;
+        sim::activate("");
+        assert!(
+            report
+                .signature
+                .unwrap()
+                .ends_with("/ setACL expects NoAuth")
+        );
+    }
+
+    #[test]
+    fn a_diagram_names_the_leader_at_the_violation() {
+        // s3 leads when the watch is set, and s2 when its event is lost.
+        let trace = with_mutant(
+            "rearmed-data-watch-misses-changes",
+            "ensemble 3 servers 2 clients\nat 0.5s: point c1 at s3\nat 1s: c1 create /a null\n\
+             at 1s: c1 get /a watching\nat 2s: crash s3 process back 1s\nat 2.9s: c2 set /a null\n\
+             faults end at 4s\nshipped mechanisms",
+        );
+        let svg = drawing(&trace, 64);
+        let lines = Vec::from_iter(svg.lines());
+        let labelled = lines.windows(2).filter(|it| it[1].contains(">leader<"));
+        let labelled = Vec::from_iter(labelled.map(|it| it[0]));
+        assert!(
+            matches!(labelled[..], [name] if name.contains(">s2<")),
+            "{labelled:?}"
+        );
+    }
+
     #[test]
     fn a_diagram_of_seven_servers_fits_a_page_and_leaves_out_other_clients() {
         let path = "/long".repeat(30).replace("g/", "g-");

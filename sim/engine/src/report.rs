@@ -24,8 +24,7 @@ pub struct Report {
     pub void_reason: Option<&'static str>,
     /// The rule that was violated, as a sentence; `None` unless the run failed.
     pub rule: Option<String>,
-    /// The signature of failures with the same cause: the rule, the roles, and the order of the
-    /// transactions.
+    /// What similar failures share; see `Violation::signature`.
     pub signature: Option<String>,
     /// Hash over every event; equal for equal seeds, whatever the build.
     pub trace_hash: u128,

@@ -41,3 +41,4 @@ mod timeline;
 pub mod violation;
 pub mod void;
 pub mod watches;
+mod wrong_result;

@@ -150,6 +150,7 @@ impl Rule {
             who: Vec::new(),
             roles: Vec::new(),
             zxids: Vec::new(),
+            expected: None,
             is_found_afterwards: false,
             offence: None,
         }

@@ -9,6 +9,7 @@ use crate::memory;
 use crate::memory::DataLimits;
 use crate::rule::Rule;
 use crate::violation::Violation;
+use crate::wrong_result::WrongResult;
 use sim_model::acl::{Acl, Caller, perms};
 use sim_model::model::code::{SESSION_EXPIRED, SESSION_MOVED, THROTTLED};
 use sim_model::model::{Answer, Effect, Impossible, Model, Node, QUOTAS, Writer, split};
@@ -333,16 +334,22 @@ impl Timeline {
             if is_same(&change, &entry.change) {
                 return Ok(Some(answer));
             }
-            expected = Some((request, change));
+            expected = Some((request, caller, change));
         }
-        let (request, change) = expected.expect("there was a request");
+        let (request, caller, change) = expected.expect("there was a request");
         let seen = format!(
             "{}: {} was logged as \"{}\", but had to be \"{change}\"",
             zxid_name(zxid),
             request.words(),
             entry.change
         );
-        Err(Rule::WriteResult.violated(seen).at(zxid))
+        let result = WrongResult {
+            request,
+            caller,
+            expected: error_code(&change).unwrap_or(0),
+            state: zxid - 1,
+        };
+        Err(result.explain(self, Rule::WriteResult.violated(seen).at(zxid)))
     }
 
     fn check_session(&self, entry: &Entry) -> Result<(), Violation> {
@@ -375,7 +382,7 @@ impl Timeline {
 }
 
 /// The code a transaction failed with.
-fn error_code(change: &Change) -> Option<i32> {
+pub(crate) fn error_code(change: &Change) -> Option<i32> {
     match change {
         Change::Error(code) => Some(*code),
         Change::Multi(parts) => parts

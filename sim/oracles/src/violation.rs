@@ -20,6 +20,8 @@ pub struct Violation {
     pub roles: Vec<&'static str>,
     /// The transactions concerned.
     pub zxids: Vec<u64>,
+    /// For a wrong result: the operation, and the error code that it should have got.
+    pub expected: Option<String>,
     /// Whether the check of the whole history has found it, so that the last step is not at fault.
     pub is_found_afterwards: bool,
     /// Where its report ends, if it was found afterwards. `None` if the final state is at fault.
@@ -96,8 +98,8 @@ impl Violation {
         self.rule.title()
     }
 
-    /// The signature that failures with the same cause share, whatever their seed: the rule, the
-    /// roles of the servers and clients concerned, and the order of the transactions concerned.
+    /// What similar failures share, whatever their seed: the rule, the roles of the servers and
+    /// clients concerned, the order of the transactions concerned, and any expected result.
     pub fn signature(&self) -> String {
         let mut roles: Vec<&str> = if self.roles.is_empty() {
             let kind = |who: &String| {
@@ -113,12 +115,13 @@ impl Violation {
         };
         collections::sort(&mut roles);
         let relations: Vec<&str> = self.zxids.windows(2).map(relation).collect();
-        format!(
-            "{} / {} / {}",
-            self.short(),
+        let mut parts = vec![
+            self.short().to_owned(),
             roles.join(" "),
-            relations.join(" ")
-        )
+            relations.join(" "),
+        ];
+        parts.extend(self.expected.clone());
+        parts.join(" / ")
     }
 }
 

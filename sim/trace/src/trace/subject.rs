@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 
 /// The greatest number of events per lane that count as causes of a violation.
 const CAUSES_MAX: usize = 4;
+const RECONNECTIONS_MAX: usize = 3;
 
 /// The request that became a transaction.
 pub(super) struct Origin {
@@ -55,7 +56,10 @@ pub(super) fn causes(
     let recent = lanes.into_iter().flat_map(|lane| subject.recent(lane));
     let mut causes: BTreeSet<EventId> = recent.collect();
     for client in subject.named.iter().filter(|lane| trace.is_client(**lane)) {
-        causes.extend(subject.watch(*client));
+        if subject.is_about_a_watch() {
+            causes.extend(subject.watch(*client));
+            causes.extend(subject.reconnections(*client));
+        }
         causes.extend(subject.unanswered(*client));
     }
     for zxid in subject.writes(origins) {
@@ -97,11 +101,33 @@ impl Subject<'_> {
         found
     }
 
-    /// If the violation is about a watch: the reply that set it, and the event that followed.
-    fn watch(&self, client: LaneId) -> Vec<EventId> {
-        if self.violation.rule.family() != Family::Watches && !self.words.contains("watch") {
-            return Vec::new();
+    fn is_about_a_watch(&self) -> bool {
+        self.violation.rule.family() == Family::Watches || self.words.contains("watch")
+    }
+
+    /// The last handshakes that resumed the client's session, each with the first request that
+    /// restored watches, if there was one.
+    fn reconnections(&self, client: LaneId) -> Vec<EventId> {
+        let mut found = Vec::new();
+        let (mut restoration, mut is_answered) = (None, false);
+        for (id, event) in self.latest_first(client) {
+            let says = |kind, words| event.kind == kind && event.words.starts_with(words);
+            if says(Kind::Sent, "setWatches") {
+                restoration = Some(id);
+            } else if says(Kind::Received, "connected ") {
+                is_answered = true;
+            } else if says(Kind::Sent, "connect ") && std::mem::take(&mut is_answered) {
+                if !says(Kind::Sent, "connect session") || found.len() == RECONNECTIONS_MAX {
+                    break;
+                }
+                found.push([Some(id), restoration.take()]);
+            }
         }
+        found.into_iter().flatten().flatten().collect()
+    }
+
+    /// The reply that set the watch, and the event that followed.
+    fn watch(&self, client: LaneId) -> Vec<EventId> {
         let change = self.violation.zxids.iter().max();
         let received = || {
             self.of_whole_run(client).filter(|(_, event)| {

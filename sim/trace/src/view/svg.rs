@@ -141,11 +141,11 @@ impl<'c> Diagram<'c> {
 
     fn draw_lanes(&self, svg: &mut String) {
         let (top, bottom) = (self.top, self.bottom);
-        let start = self.rows.keys().next().copied().unwrap_or_default();
+        let last = self.rows.keys().last().copied().unwrap_or_default();
         for lane in self.lanes.keys() {
             let x = self.x(*lane).expect("it is shown");
             add_text(svg, (x, top - 18), "name", &[self.trace.name(*lane)]);
-            if let Some((_, State::Server(state))) = self.trace.state_before(*lane, start)
+            if let Some((_, State::Server(state))) = self.trace.state_at(*lane, last)
                 && state.is_up
                 && state.role == "leading"
             {
