@@ -175,17 +175,40 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        shard: [0, 1, 2, 3]
+        shard: [1, 2, 3, 4]
     runs-on: ubuntu-latest
     timeout-minutes: 100
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install
       - uses: Swatinem/rust-cache@v2
-      # Each shard of each night has ten million seeds to itself.
-      - run: cargo --locked xtask simulate fleet --minutes 60 --out report --from $(((GITHUB_RUN_NUMBER * 4 + ${{ matrix.shard }}) * 10000000))
-      - if: failure()
+      # Each night has a hundred million seeds to itself.
+      - run: cargo --locked xtask simulate fleet --shard ${{ matrix.shard }}/4 --from $((GITHUB_RUN_NUMBER * 100000000)) --minutes 60 --out shards/${{ matrix.shard }}
+      - if: always()
         uses: actions/upload-artifact@v6
         with:
-          name: fleet-report-${{ matrix.shard }}
+          name: fleet-shard-${{ matrix.shard }}
+          path: shards
+          overwrite: true
+
+  fleet-report:
+    needs: fleet
+    if: always() && needs.fleet.result != 'skipped'
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install
+      - uses: Swatinem/rust-cache@v2
+      - uses: actions/download-artifact@v7
+        with:
+          pattern: fleet-shard-*
+          path: shards
+          merge-multiple: true
+      - run: cargo --locked xtask simulate fleet merge shards/* --out report
+      - if: always()
+        uses: actions/upload-artifact@v6
+        with:
+          name: fleet-report
+          overwrite: true
           path: report

@@ -50,6 +50,44 @@ fn fleet_reports_checks_by_rule_and_resumes_at_the_next_seed() {
 }
 
 #[test]
+fn merged_shards_have_the_counts_of_one_process() {
+    let counts = |arguments: &str, exit_code| {
+        let json: Value = serde_json::from_str(&simulate(arguments, exit_code)).expect("JSON");
+        ["worlds", "rules", "probes", "void", "commit"].map(|key| json[key].clone())
+    };
+    let whole = counts("fleet --json --from 3 --runs 5 --out whole", 0);
+    simulate("fleet --from 3 --runs 5 --shard 1/2 --out shard-1", 0);
+    simulate("fleet --from 3 --runs 2 --shard 2/2 --out shard-2", 0);
+    let text = simulate("fleet merge shard-1 shard-2 --out merged", 15);
+    assert!(text.contains("The first 3 runs") && text.contains("unfinished shards: 2/2"));
+    simulate("fleet --runs 5 --shard 2/2 --out shard-2", 0);
+    let merged = counts("fleet merge shard-1 shard-2 shard-1 --json --out merged", 0);
+    assert_eq!(merged, whole);
+
+    let write = |name: &str, text: &str| {
+        fs::create_dir_all(format!("{DIRECTORY}/{name}")).expect("it is writable");
+        fs::write(format!("{DIRECTORY}/{name}/found.json"), text).expect("it is writable");
+    };
+    let saved = fs::read_to_string(format!("{DIRECTORY}/shard-2/found.json")).expect("it saved");
+    write("cut", &saved[..saved.len() / 2]);
+    write("edited", &saved.replace("\"next\": 7", "\"next\": 70"));
+    write("old", r#"{"first": 3, "next": 8, "failures": []}"#);
+    for (arguments, words) in [
+        ("merge shard-1 cut", "cannot parse"),
+        ("merge shard-1 edited", "is damaged"),
+        ("merge shard-1 old", "an earlier release"),
+        ("merge shard-1 .", "has no found.json"),
+        ("merge shard-1 merged", "has merged results"),
+        ("merge shard-1 whole", "N = 1"),
+        ("merge shard-1 --out ./shard-1", "would be overwritten"),
+        ("--shard 2/2 --out shard-1", "holds the shard 1/2"),
+    ] {
+        let text = simulate(&format!("fleet {arguments}"), 2);
+        assert!(text.contains(words), "{text}");
+    }
+}
+
+#[test]
 fn a_failed_scenario_prints_its_verdict_its_events_and_its_command_once() {
     let scenario =
         "ensemble 3 servers 1 clients\nwhen s1 applied 9.9: crash s1\nfaults end at 1s\n";

@@ -164,7 +164,12 @@ pub(crate) fn commit() -> String {
     let Some(revision) = git(&["rev-parse", "--short=12", "HEAD"]) else {
         return String::new();
     };
-    let changed = git(&["status", "--porcelain", "--untracked-files=no"]);
+    let changed = git(&[
+        "--no-optional-locks",
+        "status",
+        "--porcelain",
+        "--untracked-files=no",
+    ]);
     match changed {
         Some(changes) if !changes.is_empty() => format!("{revision}, changed"),
         _ => revision,

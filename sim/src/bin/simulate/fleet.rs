@@ -1,29 +1,36 @@
 //! Runs all profiles on all cores for a while, groups the failures by signature, and writes a
-//! report. The next invocation resumes at the following seed.
+//! report. A search is one sequence of runs, however it is resumed or divided into shards.
 
+mod counts;
+mod failures;
 mod findings;
+mod merge;
 mod mutant;
 mod page;
 mod parents;
 mod plan;
 mod probes;
 mod rules;
+mod shard;
 mod statistics;
+mod summary;
 
-use self::findings::{Failure, Findings};
+use self::failures::Failure;
+use self::findings::{Dropped, Findings, Progress, Search, UNKNOWN_COMMIT};
 use self::plan::{Plan, number};
-use self::probes::{Probes, Reached};
-use self::statistics::{Statistics, VOID_PERCENT_MAX};
-use crate::reports::attempt;
+use self::probes::{Aim, Reached};
+use self::shard::Shard;
+use self::statistics::Statistics;
+use self::summary::{Source, Summary};
+use crate::reports::{attempt, in_parallel};
 use crate::run::{Mode, cores};
-use crate::schedule::{Schedule, Weight};
 use crate::seeds::{cpu_ms, now, output_directory, profile};
-use crate::{exit, internal_error};
-use clap::Args;
+use crate::{diagrams, exit, internal_error, usage_error};
+use clap::{Args, Subcommand};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use serde_json::json;
 use sim::{Profile, Report, Verdict};
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::io::{self, IsTerminal as _};
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -37,17 +44,31 @@ use std::{fs, thread};
 const TWICE_EVERY: u64 = 101;
 const SAVE_INTERVAL: Duration = Duration::from_secs(60);
 
+#[derive(Subcommand)]
+enum Task {
+    /// Combine the results of the shards of one search into one report and one exit code.
+    Merge(merge::Options),
+}
+
 #[derive(Args)]
+#[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Options {
+    #[command(subcommand)]
+    task: Option<Task>,
     /// Stop starting new runs after this many minutes.
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     minutes: u64,
     /// Stop starting new runs after this many seconds.
     #[arg(long, value_name = "N", conflicts_with = "minutes", value_parser = clap::value_parser!(u64).range(1..))]
     seconds: Option<u64>,
-    /// Stop after this many runs, even if there is time left.
+    /// Stop after this many runs, even if there is time left. With --shard, this is the length of
+    /// the whole search.
     #[arg(long, value_name = "N")]
     runs: Option<NonZeroUsize>,
+    /// Take only every Nth run of the search, beginning with the Kth. K counts from 1. Combine the
+    /// shards with `fleet merge`.
+    #[arg(long, value_name = "K/N", conflicts_with_all = ["near", "mutant"])]
+    shard: Option<Shard>,
     /// Discard earlier results and start at this seed, instead of resuming where this command last
     /// stopped.
     #[arg(long, value_name = "N")]
@@ -84,33 +105,39 @@ impl Options {
         Duration::from_secs(self.seconds.unwrap_or(self.minutes.saturating_mul(60)))
     }
 
-    fn plan(&self, first_seed: u64) -> Plan {
-        let schedule = match self.profile {
-            Some(profile) => {
-                let (share, run_ms) = (1, 1);
-                Schedule::new(
-                    &[Weight {
-                        profile,
-                        share,
-                        run_ms,
-                    }],
-                    first_seed,
-                )
-            }
-            None => Schedule::new(&Profile::FLEET.map(Weight::of), first_seed),
-        };
-        let runs = schedule.take(self.runs.map_or(usize::MAX, usize::from));
-        Plan::new(runs, self.near.clone())
+    fn jobs(&self) -> usize {
+        self.jobs.unwrap_or_else(cores).max(1)
     }
 
-    /// An aimed search keeps its results apart from those of other searches.
+    fn search(&self) -> Search {
+        Search {
+            profile: self.profile,
+            near: self.near.clone(),
+            shard: self.shard,
+            length: self.shard.and(self.runs).map(|runs| runs.get() as u64),
+        }
+    }
+
+    /// The state of a search that begins now.
+    fn fresh(&self, commit: String) -> Findings {
+        Findings::new(self.from.unwrap_or(0), self.search(), commit)
+    }
+
+    fn plan(&self, findings: &Findings) -> Plan {
+        let runs = self.runs.map_or(usize::MAX, usize::from);
+        Plan::new(findings.remaining().take(runs), self.near.clone())
+    }
+
+    /// Shards and aimed searches keep their results apart from those of other searches.
     fn directory(&self) -> PathBuf {
-        let name = self.near.as_ref().map_or("fleet".to_owned(), |probe| {
-            format!(
-                "fleet-near-{}",
-                probe.replace(|it: char| !it.is_alphanumeric(), "-")
-            )
-        });
+        let name = match (&self.near, self.shard) {
+            (Some(probe), _) => {
+                let probe = probe.replace(|it: char| !it.is_alphanumeric(), "-");
+                format!("fleet-near-{probe}")
+            }
+            (None, Some(Shard { number, count })) => format!("fleet-shard-{number}-of-{count}"),
+            (None, None) => "fleet".to_owned(),
+        };
         self.out
             .clone()
             .unwrap_or_else(|| output_directory().join(name))
@@ -119,99 +146,148 @@ impl Options {
 
 /// Exits with the verdict of the shortest failure.
 pub(crate) fn run(options: &Options) -> ExitCode {
-    match &options.mutant {
-        Some(name) => mutant::run(name, options),
-        None => search_and_report(options).map_or_else(internal_error, exit),
+    if let Some(Task::Merge(options)) = &options.task {
+        return merge::run(options);
     }
-}
-
-fn search_and_report(options: &Options) -> Result<Verdict, String> {
+    if let Some(name) = &options.mutant {
+        return mutant::run(name, options);
+    }
     let directory = options.directory();
-    let mut findings = match options.from {
-        Some(seed) => Findings::starting_with(seed),
-        None => Findings::load(&directory)?,
+    let saved = match options.from {
+        Some(_) => Ok(None),
+        None => Findings::load(&directory),
     };
-    let dropped = findings.rerun();
-    let statistics = search(options, &directory, &mut findings)?;
-    let page = directory.join("report.html");
-    if options.json {
-        print_json(&findings, &dropped, &statistics, &page);
-    } else {
-        print_text(&findings, &dropped, &statistics, &page);
+    match saved {
+        Err(error) => internal_error(error),
+        Ok(Some(saved)) if saved.search.shard != options.shard => {
+            let search = saved.search.shard.map(|shard| format!("the shard {shard}"));
+            usage_error(format_args!(
+                "{} holds {}; resume that, choose another --out, or discard it with --from",
+                directory.display(),
+                search.as_deref().unwrap_or("a search without --shard")
+            ))
+        }
+        Ok(saved) => search(options, &directory, saved).map_or_else(internal_error, exit),
     }
-    Ok(match findings.failures.first() {
-        Some(failure) => failure.verdict,
-        None if statistics.is_inconclusive() => Verdict::Harness,
-        None => Verdict::Pass,
-    })
 }
 
-fn search(
-    options: &Options,
-    directory: &Path,
-    findings: &mut Findings,
-) -> Result<Statistics, String> {
-    let started = now();
-    let reports = start_workers(options, findings.next, started);
-    let bar = progress_bar(options);
+fn begin(options: &Options, saved: Option<Findings>) -> (Findings, Vec<Dropped>) {
+    let commit = Some(diagrams::commit()).filter(|commit| !commit.is_empty());
+    let commit = commit.unwrap_or_else(|| UNKNOWN_COMMIT.to_owned());
+    let Some(mut findings) = saved else {
+        return (options.fresh(commit), Vec::new());
+    };
+    let mut search = options.search();
+    search.length = search.length.or(findings.search.length);
+    let reruns = rerun(&findings, options.jobs());
+    let dropped = findings.resume(search, commit, &reruns);
+    (findings, dropped)
+}
+
+fn rerun(findings: &Findings, jobs: usize) -> Vec<Report> {
+    let runs = findings.failed_runs().map(|(group, run)| {
+        let is_twice = group.verdict == Verdict::Nondeterminism;
+        (run, if is_twice { Mode::Twice } else { Mode::Once })
+    });
+    let runs = Arc::new(Vec::from_iter(runs));
+    let Some(last) = (runs.len() as u64).checked_sub(1) else {
+        return Vec::new();
+    };
+    eprintln!("Repeating {} saved failures.", runs.len());
+    let repeat = move |index: u64| {
+        let (run, mode) = runs[usize::try_from(index).expect("it is an index")];
+        attempt(&run.options(), mode)
+    };
+    Vec::from_iter(in_parallel(0..=last, jobs, repeat).map(|(report, _)| report))
+}
+
+fn search(options: &Options, directory: &Path, saved: Option<Findings>) -> Result<Verdict, String> {
+    let (mut findings, dropped) = begin(options, saved);
+    findings.counts.probes.add_those_in_sources()?;
     let mut statistics = Statistics {
-        probes: Probes::new(options.near.clone())?,
+        aim: options.near.clone().map(Aim::new),
         ..Statistics::default()
     };
-    let mut finished = BTreeSet::new();
+    let started = now();
+    let reports = start_workers(options, &findings, started);
+    let bar = progress_bar(options);
+    // A result counts only after all earlier ones, so a resumed search repeats no counted run.
+    let mut early = BTreeMap::new();
     let mut saved = started;
     loop {
         match reports.recv_timeout(Duration::from_secs(1)) {
-            Ok((report, reached, cpu_ms)) => {
-                statistics.probes.add(&report, &reached);
-                statistics.add(&report, cpu_ms, started.elapsed());
-                let kinds = findings.failures.len();
-                if findings.add(&report) && options.json {
-                    let mut line = json!(Failure::of(&report));
-                    line["seed"] = json!(report.seed);
-                    line["profile"] = json!(report.profile);
-                    line["command"] = json!(Failure::of(&report).command());
-                    println!("{line}");
-                } else if findings.failures.len() > kinds {
-                    let failure = Failure::of(&report);
-                    bar.suspend(|| println!("FAILED: {}\n{}\n", failure.rule, failure.command()));
-                }
-                finished.insert(number(&report.options()));
-                while finished.remove(&findings.next) {
-                    findings.next += 1;
-                }
+            Ok(result) => {
+                bar.suspend(|| announce(&result.0, options.json));
+                early.insert(number(&result.0.options()) - findings.first, result);
             }
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => break,
         }
-        bar.set_position(started.elapsed().as_secs());
+        statistics.elapsed = started.elapsed();
+        while let Some((report, reached, cpu_ms)) = early.remove(&findings.position()) {
+            findings.add(&report, &reached, cpu_ms);
+            statistics.add(&report, &reached);
+        }
+        bar.set_position(statistics.elapsed.as_secs());
         bar.set_message(format!(
             "{} runs, {} failures of {} kinds",
-            statistics.runs(),
-            findings.times(),
+            findings.counts.runs(),
+            findings.counts.failed(),
             findings.failures.len()
         ));
         if saved.elapsed() > SAVE_INTERVAL {
             saved = now();
-            save(directory, findings, &statistics, started)?;
+            let source = Source::Search(&statistics, &dropped);
+            save(
+                &Summary {
+                    findings: &findings,
+                    source,
+                },
+                directory,
+            )?;
         }
     }
     bar.finish_and_clear();
-    save(directory, findings, &statistics, started)?;
-    Ok(statistics)
+    findings.progress = Progress::Ended;
+    let source = Source::Search(&statistics, &dropped);
+    finish(
+        &Summary {
+            findings: &findings,
+            source,
+        },
+        directory,
+        options.json,
+    )
+}
+
+/// Prints one line if the run has failed.
+fn announce(report: &Report, is_json: bool) {
+    if !report.failed() {
+        return;
+    }
+    let failure = Failure::of(report);
+    if is_json {
+        let mut line = json!(failure);
+        line["seed"] = json!(report.seed);
+        line["profile"] = json!(report.profile);
+        line["command"] = json!(failure.command());
+        println!("{line}");
+    } else {
+        println!("{}", failure.line());
+    }
 }
 
 /// Returns a channel with each run's report, probes and CPU milliseconds, which closes when the
 /// search is over.
 fn start_workers(
     options: &Options,
-    first_seed: u64,
+    findings: &Findings,
     started: Instant,
 ) -> mpsc::Receiver<(Report, Reached, f64)> {
-    let jobs = options.jobs.unwrap_or_else(cores).max(1);
+    let jobs = options.jobs();
     let duration = options.duration();
     let (sender, receiver) = mpsc::sync_channel(jobs * 64);
-    let shared = Arc::new((Mutex::new(options.plan(first_seed)), Condvar::new()));
+    let shared = Arc::new((Mutex::new(options.plan(findings)), Condvar::new()));
     for _ in 0..jobs {
         let (sender, shared) = (sender.clone(), shared.clone());
         thread::spawn(move || {
@@ -253,17 +329,22 @@ fn progress_bar(options: &Options) -> ProgressBar {
     bar
 }
 
-fn save(
-    directory: &Path,
-    findings: &Findings,
-    statistics: &Statistics,
-    started: Instant,
-) -> Result<(), String> {
-    let page = page::page(findings, statistics, started.elapsed());
+fn save(summary: &Summary<'_>, directory: &Path) -> Result<(), String> {
     fs::create_dir_all(directory)
         .map_err(|error| format!("cannot create {}: {error}", directory.display()))?;
-    write_atomically(&directory.join("report.html"), &page)?;
-    findings.save(directory)
+    write_atomically(&directory.join("report.html"), &page::page(summary))?;
+    summary.findings.save(directory)
+}
+
+fn finish(summary: &Summary<'_>, directory: &Path, is_json: bool) -> Result<Verdict, String> {
+    save(summary, directory)?;
+    let page = directory.join("report.html");
+    if is_json {
+        summary.print_json(&page);
+    } else {
+        summary.print_text(&page);
+    }
+    Ok(summary.verdict())
 }
 
 fn write_atomically(file: &Path, text: &str) -> Result<(), String> {
@@ -271,55 +352,4 @@ fn write_atomically(file: &Path, text: &str) -> Result<(), String> {
     fs::write(&temporary, text)
         .and_then(|()| fs::rename(&temporary, file))
         .map_err(|error| format!("cannot write {}: {error}", file.display()))
-}
-
-fn print_json(findings: &Findings, dropped: &[Failure], statistics: &Statistics, page: &Path) {
-    let tally = &statistics.totals.rules;
-    let voids = &statistics.totals.voids;
-    let summary = json!({
-        "rounds": [findings.first, findings.next],
-        "worlds": statistics.runs(),
-        "cpu_ms": statistics.cpu_ms(),
-        "profiles": statistics.profiles,
-        "probes": statistics.probes.json(),
-        "near": statistics.probes.aim,
-        "rules": rules::rows(tally),
-        "never_checked": rules::never_checked(tally),
-        "void": {
-            "runs": voids.count(),
-            "percent": voids.percent(),
-            "percent_max": VOID_PERCENT_MAX,
-            "exceeds_limit": statistics.has_too_many_voids(),
-            "reasons": voids.by_reason,
-        },
-        "failures": findings.failures,
-        "dropped": dropped,
-        "page": page,
-    });
-    println!("{summary}");
-}
-
-/// The long tables come first, so that the verdict and the failures stay on the screen.
-fn print_text(findings: &Findings, dropped: &[Failure], statistics: &Statistics, page: &Path) {
-    let totals = &statistics.totals;
-    println!(
-        "{}\n{}\n{}",
-        rules::table(&totals.rules),
-        statistics.probes.text(),
-        statistics.profile_table()
-    );
-    println!("{}{}", totals.faults_text(), totals.recovery_text());
-    let seeds = format!("seeds {}..{}", findings.first, findings.next);
-    print!("{}", totals.headline(&seeds, statistics.cpu_ms() / 1_000.0));
-    print!("{}", statistics.void_limit_text());
-    print!("{}", statistics.never_checked_text());
-    print!("{}", statistics.probes.aim_text());
-    for failure in dropped {
-        let (seeds, rule) = (failure.seeds(), &failure.rule);
-        println!("Dropped a saved failure, because its runs now pass ({seeds}): {rule}");
-    }
-    println!("see {}", page.display());
-    for failure in &findings.failures {
-        println!("\n{failure}");
-    }
 }

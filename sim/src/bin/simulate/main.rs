@@ -73,7 +73,7 @@ Exit codes:
   13  a resource limit was exceeded
   14  two runs of one seed differed
   15  the simulator itself failed, too many runs of a search were void,
-      or no run reached the probe of --near";
+      shards are missing or unfinished, or no run reached the probe of --near";
 
 #[derive(Subcommand)]
 enum Task {

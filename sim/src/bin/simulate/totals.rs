@@ -16,14 +16,14 @@ const COLUMNS: usize = 100;
 
 #[derive(Default)]
 pub(crate) struct Totals {
-    runs: u64,
+    pub(crate) runs: u64,
     failed: u64,
-    pub(crate) voids: Voids,
+    voids: Voids,
     events: u64,
     sim_ms: u64,
     client_ops: u64,
     txns: u64,
-    pub(crate) rules: Tally,
+    rules: Tally,
     /// How often each kind of fault was injected, by its heading in `sim/faults.md`.
     faults: BTreeMap<&'static str, BTreeMap<&'static str, u64>>,
     /// Combines the trace hashes, in the order of the seeds.
@@ -50,18 +50,15 @@ impl Totals {
     }
 
     pub(crate) fn headline(&self, how: &str, seconds: f64) -> String {
-        let runs = self.runs;
-        let verdict = match (self.failed, self.voids.count()) {
-            (0, 0) => format!("Passed: all {runs} runs"),
-            (0, void) => format!("Passed: {} of {runs} runs", runs - void),
-            (failed, _) => format!("FAILED: {failed} of {runs} runs"),
-        };
+        let verdict = self.voids.verdict(self.failed);
+        let (voids, work) = (self.voids.text(), self.work_text());
+        format!("{verdict} ({how}) in {seconds:.1} s\n{voids}{work}")
+    }
+
+    pub(crate) fn work_text(&self) -> String {
         format!(
-            "{verdict} ({how}) in {seconds:.1} s\n\
-             {}\
-             Ran {} operations and {} transactions in {} s of simulated time ({} events).\n\
+            "Ran {} operations and {} transactions in {} s of simulated time ({} events).\n\
              Combined trace hash: {:032x}\n",
-            self.voids.text(),
             self.client_ops,
             self.txns,
             self.sim_ms / 1000,

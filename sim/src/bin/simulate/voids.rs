@@ -1,20 +1,38 @@
 //! Counts the runs that are *void* because they left the fault model.
 
+use serde::{Deserialize, Serialize};
 use sim::{Report, Verdict};
 use std::collections::BTreeMap;
 
-#[derive(Default)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Voids {
     /// All runs, whatever their verdict.
     runs: u64,
-    pub(crate) by_reason: BTreeMap<&'static str, u64>,
+    pub(crate) by_reason: BTreeMap<String, u64>,
 }
 
 impl Voids {
     pub(crate) fn add(&mut self, report: &Report) {
         self.runs += 1;
         if let (Verdict::Void, Some(reason)) = (report.verdict, report.void_reason) {
-            *self.by_reason.entry(reason).or_default() += 1;
+            *self.by_reason.entry(reason.to_owned()).or_default() += 1;
+        }
+    }
+
+    pub(crate) fn merge(&mut self, other: &Voids) {
+        self.runs += other.runs;
+        for (reason, runs) in &other.by_reason {
+            *self.by_reason.entry(reason.clone()).or_default() += runs;
+        }
+    }
+
+    /// The first line of a summary, up to its details.
+    pub(crate) fn verdict(&self, failed: u64) -> String {
+        let runs = self.runs;
+        match (failed, self.count()) {
+            (0, 0) => format!("Passed: all {runs} runs"),
+            (0, void) => format!("Passed: {} of {runs} runs", runs - void),
+            (failed, _) => format!("FAILED: {failed} of {runs} runs"),
         }
     }
 

@@ -13,7 +13,7 @@ pub(super) fn run(mutant: &str, options: &Options) -> ExitCode {
     let started = cpu_ms();
     let mut runs = 0_u64;
     let end = started + options.duration().as_secs_f64() * 1_000.0;
-    let mut plan = options.plan(options.from.unwrap_or(0));
+    let mut plan = options.plan(&options.fresh(String::new()));
     let mut aim = options.near.clone().map(Aim::new);
     let mut kills = Vec::new();
     let mut is_reached = false;

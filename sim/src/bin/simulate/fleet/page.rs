@@ -1,13 +1,12 @@
 //! Renders the results of `simulate fleet`, a timed search of many seeds, as a self-contained HTML
 //! page.
 
-use super::findings::{Failure, Findings};
-use super::rules;
+use super::failures::Failure;
 use super::statistics::{Counter, Statistics};
+use super::summary::Summary;
 use crate::failure;
-use sim::FaultKind;
+use sim::{FaultKind, Verdict};
 use std::fmt::Write as _;
-use std::time::Duration;
 
 const STYLE: &str = "\
 :root { color-scheme: light dark; --pale: color-mix(in srgb, currentColor 55%, transparent); \
@@ -28,68 +27,64 @@ vector-effect: non-scaling-stroke; }
 @media (max-width: 45rem) { .columns { columns: 1; } }
 ";
 
-pub(super) fn page(found: &Findings, statistics: &Statistics, elapsed: Duration) -> String {
+pub(super) fn page(summary: &Summary<'_>) -> String {
     let mut page = format!(
         "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
          <title>Fleet: {}</title>\n<style>\n{STYLE}</style></head><body>\n",
-        escaped(&verdict(found, statistics))
+        escaped(&verdict(summary))
     );
-    heading(&mut page, found, statistics, elapsed);
-    for failure in &found.failures {
+    heading(&mut page, summary);
+    for failure in &summary.findings.failures {
         failure_section(&mut page, failure);
     }
-    throughput_chart(&mut page, statistics, elapsed);
-    recovery(&mut page, statistics);
-    rule_table(&mut page, statistics);
-    probes(&mut page, statistics);
-    counters(&mut page, statistics);
+    rule_table(&mut page, summary);
+    let probes = escaped(&summary.findings.counts.probes.text());
+    append(
+        &mut page,
+        format_args!("<h2>Probes</h2>\n<pre>{probes}</pre>\n"),
+    );
+    if let Some(statistics) = summary.statistics() {
+        throughput_chart(&mut page, statistics);
+        recovery(&mut page, statistics);
+        counters(&mut page, statistics);
+    }
     page.push_str("</body></html>\n");
     page
 }
 
-fn verdict(found: &Findings, statistics: &Statistics) -> String {
-    match found.failures.len() {
-        0 if statistics.misses_rules() => "some rules were never checked".to_owned(),
-        0 if statistics.has_too_many_voids() => "too many runs were void".to_owned(),
-        0 if statistics.misses_probe() => "no run reached the probe".to_owned(),
-        0 => "nothing failed".to_owned(),
+fn verdict(summary: &Summary<'_>) -> String {
+    match summary.findings.failures.len() {
+        0 => summary.shortcoming().unwrap_or("nothing failed").to_owned(),
         1 => "one failure".to_owned(),
         kinds => format!("{kinds} failures"),
     }
 }
 
-fn heading(page: &mut String, found: &Findings, statistics: &Statistics, elapsed: Duration) {
-    let has_passed = found.failures.is_empty() && !statistics.is_inconclusive();
+fn heading(page: &mut String, summary: &Summary<'_>) {
+    let has_passed = summary.verdict() == Verdict::Pass;
     append(
         page,
         format_args!(
-            "<h1 class=\"{}\">{}</h1>\n<p class=\"pale\">{} runs in {} s. The failures cover seeds {}..{}.</p>\n\
-             <pre>{}{}{}{}</pre>\n",
+            "<h1 class=\"{}\">{}</h1>\n<pre>{}\n{}</pre>\n",
             if has_passed { "ok" } else { "missed" },
-            verdict(found, statistics),
-            statistics.runs(),
-            elapsed.as_secs(),
-            found.first,
-            found.next,
-            statistics.profile_table(),
-            escaped(&statistics.totals.voids.text()),
-            statistics.void_limit_text(),
-            escaped(&statistics.probes.aim_text())
+            verdict(summary),
+            escaped(&summary.headline()),
+            summary.findings.counts.profile_table(),
         ),
     );
 }
 
-fn rule_table(page: &mut String, statistics: &Statistics) {
+fn rule_table(page: &mut String, summary: &Summary<'_>) {
     append(
         page,
         format_args!(
             "<h2>Rules</h2>\n<p>{}</p>\n<table><tr><th></th><th class=\"number\">checked</th>\
              <th class=\"number\">excused</th><th>reasons</th></tr>\n",
-            escaped(&statistics.never_checked_text())
+            escaped(&summary.never_checked_text())
         ),
     );
-    for row in rules::rows(&statistics.totals.rules) {
+    for row in summary.findings.counts.rules.rows() {
         let reasons: Vec<String> = row
             .reasons
             .iter()
@@ -101,8 +96,8 @@ fn rule_table(page: &mut String, statistics: &Statistics) {
                 "<tr><td class=\"{}\">{} {}</td><td class=\"number\">{}</td>\
                  <td class=\"number\">{}</td><td class=\"pale\">{}</td></tr>\n",
                 if row.checked == 0 { "missed" } else { "" },
-                row.id,
-                escaped(row.name),
+                escaped(&row.id),
+                escaped(&row.name),
                 row.checked,
                 row.excused,
                 reasons.join("<br>")
@@ -133,8 +128,8 @@ fn failure_section(page: &mut String, failure: &Failure) {
 }
 
 /// Charts how many runs ended in each tenth of a minute.
-fn throughput_chart(page: &mut String, statistics: &Statistics, elapsed: Duration) {
-    let seconds = elapsed.as_secs_f64().max(1.0);
+fn throughput_chart(page: &mut String, statistics: &Statistics) {
+    let seconds = statistics.elapsed.as_secs_f64().max(1.0);
     let most = statistics.pace.iter().copied().max().unwrap_or(1).max(1);
     let mut points = String::new();
     for (at, runs) in statistics.pace.iter().enumerate() {
@@ -144,11 +139,13 @@ fn throughput_chart(page: &mut String, statistics: &Statistics, elapsed: Duratio
     append(
         page,
         format_args!(
-            "<h2>Runs per second</h2>\n<p>{:.1} on average.</p>\n\
+            "<h2>Runs per second</h2>\n<p>{:.1} on average. From here on, the figures cover the {} runs since \
+             the search was last started or resumed.</p>\n\
              <svg viewBox=\"0 0 {} 100\" preserveAspectRatio=\"none\" role=\"img\" \
              aria-label=\"runs that ended in each tenth of a minute, {most} at most\">\
              <polyline points=\"{points}\"/></svg>\n",
-            statistics.runs() as f64 / seconds,
+            statistics.totals.runs as f64 / seconds,
+            statistics.totals.runs,
             statistics.pace.len().saturating_sub(1).max(1),
         ),
     );
@@ -163,11 +160,6 @@ fn recovery(page: &mut String, statistics: &Statistics) {
         );
     }
     page.push_str("</table>\n");
-}
-
-fn probes(page: &mut String, statistics: &Statistics) {
-    let text = escaped(&statistics.probes.text());
-    append(page, format_args!("<h2>Probes</h2>\n<pre>{text}</pre>\n"));
 }
 
 fn counters(page: &mut String, statistics: &Statistics) {
@@ -220,13 +212,21 @@ fn escaped(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fleet::findings::{Findings, Search};
+    use crate::fleet::probes::Reached;
+    use crate::fleet::summary::Source;
     use sim::{Options, Report};
 
     #[test]
-    fn the_page_is_self_contained_and_shows_the_commands() {
-        let mut found = Findings::starting_with(0);
-        found.add(&Report::of_harness(&Options::seed(7), "<b>&"));
-        let page = page(&found, &Statistics::default(), Duration::from_secs(1));
+    fn the_page_is_self_contained_and_shows_the_commit_and_the_commands() {
+        let mut findings = Findings::new(7, Search::default(), "abc, changed".to_owned());
+        let report = Report::of_harness(&Options::seed(7), "<b>&");
+        findings.add(&report, &Reached::new(), 1.0);
+        let page = page(&Summary {
+            findings: &findings,
+            source: Source::Search(&Statistics::default(), &[]),
+        });
+        assert!(page.contains("Commit: abc, changed"));
         assert!(page.contains("cargo xtask simulate --seed 7 --profile swarm"));
         assert!(page.contains("cargo xtask simulate shrink --seed 7"));
         assert!(page.contains("&lt;b&gt;&amp;") && !page.contains("<b>"));

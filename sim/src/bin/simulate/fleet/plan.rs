@@ -3,10 +3,8 @@
 
 use super::parents::{Outcome, Parents};
 use super::probes::Reached;
-use crate::schedule::Schedule;
 use sim::{Options, Report};
 use std::collections::{BTreeMap, VecDeque};
-use std::iter::Take;
 
 /// A result counts only this many runs later, so that it does not matter which thread finishes
 /// first. An aimed search therefore keeps at most this many threads busy.
@@ -17,7 +15,7 @@ const NEW_PERCENT_MIN: u64 = 20;
 const NEW_PERCENT_MAX: u64 = 75;
 
 pub(super) struct Plan {
-    schedule: Take<Schedule>,
+    schedule: Box<dyn Iterator<Item = Options> + Send>,
     probe: Option<String>,
     parents: Parents,
     /// The runs whose results do not count yet, oldest first.
@@ -36,9 +34,12 @@ pub(super) fn number(run: &Options) -> u64 {
 }
 
 impl Plan {
-    pub(super) fn new(schedule: Take<Schedule>, probe: Option<String>) -> Self {
+    pub(super) fn new(
+        schedule: impl Iterator<Item = Options> + Send + 'static,
+        probe: Option<String>,
+    ) -> Self {
         Plan {
-            schedule,
+            schedule: Box::new(schedule),
             probe,
             parents: Parents::default(),
             started: VecDeque::new(),
@@ -102,7 +103,7 @@ impl Plan {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::schedule::Weight;
+    use crate::schedule::{Schedule, Weight};
     use sim::{Profile, Verdict};
 
     /// The runs of a search whose results arrive in batches, the last one first.

@@ -1,7 +1,7 @@
 //! Counts the runs that reach each probe: a `probe!` or `mutant!` in the sources.
 
 use crate::totals::wrapped;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sim::Report;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,46 +12,48 @@ const LEAST_MAX: usize = 15;
 /// The probes that one run reached.
 pub(super) type Reached = BTreeSet<&'static str>;
 
-#[derive(Default)]
-pub(super) struct Probes {
-    in_sources: Vec<String>,
-    runs: BTreeMap<&'static str, u64>,
-    pub(super) aim: Option<Aim>,
-}
+/// The number of runs by probe. Probes that no run has reached are listed too, if they are known.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Probes(BTreeMap<String, u64>);
 
 impl Probes {
-    pub(super) fn new(near: Option<String>) -> Result<Self, String> {
-        let mut in_sources = Vec::new();
+    pub(super) fn add_those_in_sources(&mut self) -> Result<(), String> {
         // Other builds cannot tell what they reach.
         if cfg!(mutants) {
-            in_sources.extend(xtask::probes::in_sources()?.into_keys());
+            for name in xtask::probes::in_sources()?.into_keys() {
+                self.0.entry(name).or_default();
+            }
         }
-        Ok(Probes {
-            in_sources,
-            runs: BTreeMap::new(),
-            aim: near.map(Aim::new),
-        })
+        Ok(())
     }
 
-    pub(super) fn add(&mut self, report: &Report, reached: &Reached) {
+    pub(super) fn add(&mut self, reached: &Reached) {
         for name in reached {
-            *self.runs.entry(name).or_default() += 1;
-        }
-        if let Some(aim) = &mut self.aim {
-            aim.add(report, reached);
+            *self.0.entry((*name).to_owned()).or_default() += 1;
         }
     }
 
-    fn least(&self) -> Vec<(&'static str, u64)> {
-        let mut least = Vec::from_iter(self.runs.clone());
+    pub(super) fn merge(&mut self, other: &Probes) {
+        for (name, runs) in &other.0 {
+            *self.0.entry(name.clone()).or_default() += runs;
+        }
+    }
+
+    fn reached(&self) -> BTreeMap<&str, u64> {
+        let reached = self.0.iter().filter(|(_, runs)| **runs > 0);
+        reached.map(|(name, runs)| (&**name, *runs)).collect()
+    }
+
+    fn least(&self) -> Vec<(&str, u64)> {
+        let mut least = Vec::from_iter(self.reached());
         least.sort_by_key(|(_, runs)| *runs);
         least.truncate(LEAST_MAX);
         least
     }
 
     fn never(&self) -> Vec<&str> {
-        let names = self.in_sources.iter().map(String::as_str);
-        names.filter(|name| !self.runs.contains_key(name)).collect()
+        let never = self.0.iter().filter(|(_, runs)| **runs == 0);
+        never.map(|(name, _)| &**name).collect()
     }
 
     pub(super) fn text(&self) -> String {
@@ -66,13 +68,9 @@ impl Probes {
         lines.concat()
     }
 
-    pub(super) fn aim_text(&self) -> String {
-        self.aim.as_ref().map(Aim::text).unwrap_or_default()
-    }
-
     pub(super) fn json(&self) -> Value {
         let least = Vec::from_iter(self.least().into_iter().map(|(name, _)| name));
-        json!({"runs": self.runs, "least_reached": least, "never_reached": self.never()})
+        json!({"runs": self.reached(), "least_reached": least, "never_reached": self.never()})
     }
 }
 
