@@ -193,7 +193,7 @@ fn rerun(findings: &Findings, jobs: usize) -> Vec<Report> {
     let Some(last) = (runs.len() as u64).checked_sub(1) else {
         return Vec::new();
     };
-    eprintln!("Repeating {} saved failures.", runs.len());
+    eprintln!("Repeating the runs that have failed: {}.", runs.len());
     let repeat = move |index: u64| {
         let (run, mode) = runs[usize::try_from(index).expect("it is an index")];
         attempt(&run.options(), mode)
