@@ -7,6 +7,7 @@ use super::{ClientPort, Process, RoleChange};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::{ConnNumber, Micros, SECOND};
+use sim_model::wire::opcode;
 use sim_script::settings::{Locality, ReadOnly, Settings};
 use zab_core::Role;
 
@@ -184,7 +185,13 @@ impl ClientPort {
                 .pending
                 .front()
                 .filter(|_| self.backpressure(settings, connection).is_none())?;
-            return Some((Rule::NoHang, request.arrived, settings.tick));
+            // Each token up to this request may have waited for the Kerberos library.
+            let earlier = connection.exchanges.iter().map(|it| &it.request);
+            let tokens = earlier
+                .chain([request])
+                .filter(|it| it.opcode == opcode::SASL);
+            let limit = settings.tick + settings.kerberos_delay * tokens.count() as u64;
+            return Some((Rule::NoHang, request.arrived, limit));
         }
         if connection.is_waiting() {
             Rule::LeaderlessSilence.checked();
