@@ -148,7 +148,7 @@ impl Rule {
             rule: self,
             seen: seen.into(),
             who: Vec::new(),
-            roles: Vec::new(),
+            roles: Box::default(),
             zxids: Vec::new(),
             expected: None,
             is_found_afterwards: false,

@@ -1,6 +1,7 @@
 //! A violation of a rule, with the details that explain it.
 
 use crate::rule::Rule;
+use crate::wrong_result::Expected;
 use sim_core::internal::Micros;
 use sim_model::collections;
 use sim_model::wire::{Exchange, Frame, FrameKind};
@@ -17,11 +18,11 @@ pub struct Violation {
     /// The servers and clients concerned, as the failure report names them: `s1`, `c2`.
     pub who: Vec<String>,
     /// The roles of those servers in the protocol at that time, as far as known.
-    pub roles: Vec<&'static str>,
+    pub roles: Box<[&'static str]>,
     /// The transactions concerned.
     pub zxids: Vec<u64>,
-    /// For a wrong result: the operation, and the error code that it should have got.
-    pub expected: Option<String>,
+    /// For a wrong result. It is boxed, because every check returns a `Result` of this size.
+    pub(crate) expected: Option<Box<Expected>>,
     /// Whether the check of the whole history has found it, so that the last step is not at fault.
     pub is_found_afterwards: bool,
     /// Where its report ends, if it was found afterwards. `None` if the final state is at fault.
@@ -111,7 +112,7 @@ impl Violation {
             };
             self.who.iter().map(kind).collect()
         } else {
-            self.roles.clone()
+            self.roles.to_vec()
         };
         collections::sort(&mut roles);
         let relations: Vec<&str> = self.zxids.windows(2).map(relation).collect();
@@ -120,7 +121,7 @@ impl Violation {
             roles.join(" "),
             relations.join(" "),
         ];
-        parts.extend(self.expected.clone());
+        parts.extend(self.expected.as_deref().map(Expected::describe));
         parts.join(" / ")
     }
 }

@@ -8,6 +8,19 @@ use sim_model::model::split;
 use sim_model::wire::Request;
 use std::collections::BTreeSet;
 
+/// An operation, and the error code that it should have got.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Expected {
+    operation: String,
+    error: i32,
+}
+
+impl Expected {
+    pub(crate) fn describe(&self) -> String {
+        format!("{} expects {}", self.operation, outcome(self.error))
+    }
+}
+
 pub(crate) struct WrongResult<'a> {
     pub(crate) request: &'a Request,
     pub(crate) caller: &'a Caller,
@@ -21,7 +34,10 @@ impl WrongResult<'_> {
     pub(crate) fn explain(&self, timeline: &Timeline, mut violation: Violation) -> Violation {
         let words = self.request.words();
         let operation = words.split(' ').next().unwrap_or_default();
-        violation.expected = Some(format!("{operation} expects {}", outcome(self.expected)));
+        violation.expected = Some(Box::new(Expected {
+            operation: operation.to_owned(),
+            error: self.expected,
+        }));
         if violation.seen.contains("NoAuth") {
             violation.seen += &self.access(timeline, &words);
         }
