@@ -342,7 +342,8 @@ impl Expiry {
                 Some(core::mem::replace(&mut list.head, slot))
             }
             None => {
-                let (head, length) = (slot, 1);
+                let head = slot;
+                let length = 1;
                 self.buckets.insert(bucket, List { head, length });
                 None
             }

@@ -304,7 +304,8 @@ pub trait Disk {
         offset: u64,
         bytes: &VectoredBytes,
     ) -> Result<(), Self::Error> {
-        let (file, bytes) = (file.clone(), bytes.clone().into_vec());
+        let file = file.clone();
+        let bytes = bytes.clone().into_vec();
         self.run(&DiskOp::Write {
             file,
             offset,

@@ -266,7 +266,8 @@ impl<D: Disk> Check<'_, D> {
     }
 
     fn write(&mut self, name: char, offset: u64, bytes: &[u8]) -> Checked<D> {
-        let (file, bytes) = (self.file(name), bytes.to_vec());
+        let file = self.file(name);
+        let bytes = bytes.to_vec();
         self.run(&DiskOp::Write {
             file,
             offset,

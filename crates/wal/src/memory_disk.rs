@@ -285,7 +285,8 @@ impl Disk for MemoryDisk {
                 offset,
                 bytes_max,
             } => {
-                let (offset, bytes_max) = (saturated(*offset), saturated((*bytes_max).into()));
+                let offset = saturated(*offset);
+                let bytes_max = saturated((*bytes_max).into());
                 let read = self.inode(file).map(|it| it.read(offset, bytes_max));
                 return Ok(read.unwrap_or_default());
             }

@@ -502,7 +502,8 @@ impl Zab {
     #[deprecated(note = "use `io::Input::ProposeMembers`")]
     #[doc(hidden)]
     pub fn propose_members(&mut self, now: Instant, members: &Membership, payload: &[u8]) {
-        let (members, payload) = (members.clone(), Bytes::from(payload));
+        let members = members.clone();
+        let payload = Bytes::from(payload);
         self.step(now, NewInput::ProposeMembers { members, payload });
     }
 

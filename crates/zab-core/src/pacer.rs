@@ -157,7 +157,8 @@ impl Pacer {
 
     /// Records a probe.
     pub fn on_probe(&mut self, id: u64, at: Instant) {
-        let (sent, in_transit) = (self.sent, self.sent_since(self.arrived));
+        let sent = self.sent;
+        let in_transit = self.sent_since(self.arrived);
         self.probes.push_back(Probe {
             span: at.since(self.sends.front().map_or(at, |(_, first)| *first)),
             id,

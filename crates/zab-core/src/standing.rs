@@ -87,7 +87,8 @@ impl Quorum for Electorate<'_> {
         mutant!("lost-quorum-outvoted", have_all_records = true);
         // Two such sets of members need not overlap. If voters could be absent, both halves of a
         // partitioned ensemble would begin the same epoch, and one zxid would name two records.
-        let (present, electors) = (members.union(self.lost), self.rule.electors());
+        let present = members.union(self.lost);
+        let electors = self.rule.electors();
         let are_all_present = present.intersection(electors) == electors;
         mutant!("absent-voters-ignored", are_all_present = true);
         have_all_records && are_all_present

@@ -86,8 +86,8 @@ impl Digest {
     }
 
     fn hash_deferred(&mut self) {
-        let (mut buffer, mut deferred) =
-            (mem::take(&mut self.buffer), mem::take(&mut self.deferred));
+        let mut buffer = mem::take(&mut self.buffer);
+        let mut deferred = mem::take(&mut self.deferred);
         for (index, sum) in hashes_of(&buffer, &deferred) {
             self.store_hash(index, sum);
         }

@@ -13,7 +13,8 @@ impl Tree {
     /// Adds a node at `path`, and links it to `node.parent` without updating the parent's versions.
     /// The caller must have set the path hash and taken a reference to the ACL.
     pub(crate) fn attach(&mut self, path: &str, mut node: Node) -> NodeIndex {
-        let (index, parent) = (self.nodes.next_index(), node.parent);
+        let index = self.nodes.next_index();
+        let parent = node.parent;
         self.note_created(index);
         if parent != NO_NODE {
             self.save_for_snapshot(parent);

@@ -136,7 +136,8 @@ impl Tree {
         let mut bytes = 0;
         let mut previous = older_than;
         // The page's length and last czxid at the previous transaction boundary.
-        let (mut kept_names, mut kept_czxid) = (0, older_than);
+        let mut kept_names = 0;
+        let mut kept_czxid = older_than;
         for child in self.siblings_from(first) {
             page.looked_at += 1;
             let child = &self.nodes[child];
@@ -251,7 +252,8 @@ impl Tree {
             let Ok(index) = self.readable(&parent, identities) else {
                 continue;
             };
-            let (mut first, mut older_than) = (self.nodes[index].first_child, Zxid(u64::MAX));
+            let mut first = self.nodes[index].first_child;
+            let mut older_than = Zxid(u64::MAX);
             if let Some((zxid, name)) = &before {
                 let before = Before { zxid: *zxid, name };
                 first = self.child_to_begin_at(&parent, index, before);

@@ -146,10 +146,14 @@ impl Restoration {
 
     /// Adds up what the restored nodes will take.
     fn measured(mut self) -> Restoration {
-        let (tree, root) = (&self.backup.tree, self.root_index());
-        let (mut forecast, mut acls, mut at) = (Forecast::default(), BTreeSet::new(), root);
+        let tree = &self.backup.tree;
+        let root = self.root_index();
+        let mut forecast = Forecast::default();
+        let mut acls = BTreeSet::new();
+        let mut at = root;
         while at != NO_NODE {
-            let (node, source) = (&tree.nodes[at], tree.path_of(at));
+            let node = &tree.nodes[at];
+            let source = tree.path_of(at);
             if !is_ephemeral(node) && !is_within(&source, self.skipped) {
                 let length = self.backup.data_length(at);
                 forecast.backup_nodes +=
@@ -251,10 +255,8 @@ impl Restoration {
     /// # Errors
     /// When the spool fails.
     pub fn try_take(&mut self) -> Result<Vec<RestoreStep>, String> {
-        let (mut steps, unloaded) = (
-            core::mem::take(&mut self.steps),
-            core::mem::take(&mut self.unloaded),
-        );
+        let mut steps = core::mem::take(&mut self.steps);
+        let unloaded = core::mem::take(&mut self.unloaded);
         self.bytes = 0;
         for (step, spooled) in unloaded {
             if let RestoreStep::Put(node) = &mut steps[step] {
@@ -335,7 +337,8 @@ impl Restoration {
 
     /// The node of the backup that is restored at `path`.
     fn source_of(&self, path: &str) -> Option<NodeIndex> {
-        let (tree, source) = (&self.backup.tree, moved(path, &self.target, &self.root));
+        let tree = &self.backup.tree;
+        let source = moved(path, &self.target, &self.root);
         let found = tree.find(&source);
         found.filter(|at| !is_ephemeral(&tree.nodes[*at]) && !is_within(&source, self.skipped))
     }
@@ -418,7 +421,9 @@ impl Restoration {
         mut at: NodeIndex,
         each: fn(&mut Restoration, &Tree, NodeIndex),
     ) -> NodeIndex {
-        let (root, bytes_before, mut compared) = (self.root_index(), self.bytes, 0);
+        let root = self.root_index();
+        let bytes_before = self.bytes;
+        let mut compared = 0;
         for _ in 0..nodes_max {
             each(self, live, at);
             compared += self.backup.data_length(at);

@@ -82,7 +82,8 @@ impl World {
     }
 
     fn catch_up(&mut self, index: usize) {
-        let (now, health) = (self.now, self.hosts.each_ref().map(|host| host.health));
+        let now = self.now;
+        let health = self.hosts.each_ref().map(|host| host.health);
         let host = &mut self.hosts[index];
         if host.client.has_timed_out(now) {
             self.sessions += 1;
@@ -106,7 +107,8 @@ impl World {
     }
 
     fn serve(&mut self, index: usize) {
-        let (now, host) = (self.now, &mut self.hosts[index]);
+        let now = self.now;
+        let host = &mut self.hosts[index];
         if !host.client.has_timed_out(now) && host.client.should_ping(now) {
             host.server.on_ping(host.client.session, now);
         }
@@ -137,7 +139,8 @@ fn run(mut seed: u64, faults: usize) -> Vec<SessionId> {
         seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         (seed >> 48) as usize % bound
     };
-    let (mut world, mut holders) = (World::new(), Vec::new());
+    let mut world = World::new();
+    let mut holders = Vec::new();
     for round in 0..faults + 3 {
         if round >= 3 {
             let health = [Health::Up, Health::Partitioned, Health::Paused][draw(3)];

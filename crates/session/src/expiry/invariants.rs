@@ -9,7 +9,9 @@ impl Expiry {
     pub fn check_invariants(&self, violated: &mut Violated) {
         let mut listed = 0;
         for (&key, list) in &self.buckets {
-            let (mut last, mut cursor, mut length) = (None, Some(list.head), 0);
+            let mut last = None;
+            let mut cursor = Some(list.head);
+            let mut length = 0;
             while let Some(slot) = cursor
                 && let State::Live {
                     bucket,

@@ -38,7 +38,8 @@ impl Position {
     #[expect(clippy::cast_possible_truncation, reason = "it splits the halves")]
     pub fn from_bytes(bytes: [u8; 16]) -> Position {
         let both = u128::from_be_bytes(bytes);
-        let (zxid, hash) = (Zxid((both >> 64) as u64), both as u64);
+        let zxid = Zxid((both >> 64) as u64);
+        let hash = both as u64;
         Position { zxid, hash }
     }
 }

@@ -19,7 +19,8 @@ pub(crate) const COPY: core::ops::Range<u64> = slots::FILE_BYTES..slots::FILE_BY
 /// The operations that copy a value to the snapshot directory. If the log directory is lost, only
 /// that copy shows whose snapshots they are, and so whether they may be deleted to make room.
 pub(crate) fn write_copy(storage_id: u64, payload: &[u8]) -> [DiskOp; 2] {
-    let (file, offset) = (names::log_identity(), COPY.start);
+    let file = names::log_identity();
+    let offset = COPY.start;
     let bytes = kind(storage_id).encode(1, payload);
     let sync = DiskOp::Sync { file: file.clone() };
     [
@@ -35,7 +36,8 @@ pub(crate) fn write_copy(storage_id: u64, payload: &[u8]) -> [DiskOp; 2] {
 /// The operations that write a value. The one with sequence number 1 creates the file, atomically:
 /// a torn file would look like a lost id, on all servers after one power failure.
 pub(crate) fn write(storage_id: u64, sequence: u64, payload: &[u8]) -> Vec<DiskOp> {
-    let (kind, file) = (kind(storage_id), names::history());
+    let kind = kind(storage_id);
+    let file = names::history();
     mutant!(
         "history-file-name-not-synced",
         if sequence == 1 {

@@ -110,7 +110,8 @@ impl Manifest {
         let mut snapshots = Vec::with_capacity(count);
         for _ in 0..count {
             let zxid = Zxid(take_u64(from)?);
-            let (bytes, checksum) = (take_u64(from)?, take_u64(from)?);
+            let bytes = take_u64(from)?;
+            let checksum = take_u64(from)?;
             snapshots.push(SnapshotId {
                 zxid,
                 bytes,
@@ -142,7 +143,8 @@ fn snapshots_max() -> usize {
 }
 
 fn take_segment_id(bytes: &mut &[u8]) -> Option<Option<SegmentId>> {
-    let (generation, length) = (take_u64(bytes)?, take_u64(bytes)?);
+    let generation = take_u64(bytes)?;
+    let length = take_u64(bytes)?;
     Some((generation != 0).then_some(SegmentId {
         generation,
         bytes: length,

@@ -45,7 +45,8 @@ impl Inode {
         }
         let start = usize::try_from(offset).ok()?;
         let range = start..start.checked_add(bytes.len())?;
-        let (old_bytes, old_length) = (self.read(start, bytes.len()), self.bytes.len());
+        let old_bytes = self.read(start, bytes.len());
+        let old_length = self.bytes.len();
         self.grow(range.end)?;
         self.bytes[range.clone()].copy_from_slice(bytes);
         self.unsynced.push(Write {

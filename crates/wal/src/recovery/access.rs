@@ -61,7 +61,9 @@ impl<'a, D: Disk> Access<'a, D> {
         one: impl FnOnce(&mut Access<'_, D>) -> A,
         other: impl FnOnce(&mut Access<'_, D>) -> B + Send,
     ) -> (WithFindings<A>, WithFindings<B>) {
-        let (read_bytes, files, unreadable) = (self.read_bytes, &self.files, &self.unreadable);
+        let read_bytes = self.read_bytes;
+        let files = &self.files;
+        let unreadable = &self.unreadable;
         let ((one, first), (other, second)) = self.disk.both(
             |disk| {
                 let mut access = Access::with_files(disk, read_bytes, files.clone());
@@ -166,7 +168,8 @@ impl<'a, D: Disk> Access<'a, D> {
             return Ok(bytes);
         }
         let end = range.end.min(self.length(file).unwrap_or(0));
-        let (mut bytes, mut start) = (Vec::new(), range.start);
+        let mut bytes = Vec::new();
+        let mut start = range.start;
         while start < end {
             let block = start - start % BLOCK_BYTES;
             let next = end.min(block + BLOCK_BYTES);
@@ -252,7 +255,8 @@ impl<'a, D: Disk> Access<'a, D> {
         end: u64,
     ) -> Result<Vec<u8>, RecoveryError<D::Error>> {
         let available = self.length(file).unwrap_or(0).min(end);
-        let (capacity, mut start) = (usize::try_from(available).unwrap_or(0), 0);
+        let capacity = usize::try_from(available).unwrap_or(0);
+        let mut start = 0;
         let mut all = Vec::with_capacity(capacity);
         while start < end {
             let piece = self.read_piece(file, start..end)?;

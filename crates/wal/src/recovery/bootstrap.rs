@@ -55,7 +55,8 @@ impl Wal {
         access.run(&DiskOp::Remove { file: file.clone() })?;
         let mut end = 0;
         let id = write_snapshot(meta, body, &mut |bytes| {
-            let (file, offset) = (file.clone(), end);
+            let file = file.clone();
+            let offset = end;
             end += as_u64(bytes.len());
             let op = DiskOp::Write {
                 file,

@@ -70,7 +70,8 @@ impl Cursor {
             if as_u64(self.ahead().len()) >= stated.unwrap_or(0).max(header) {
                 return Ok(());
             }
-            let (position, buffered) = (self.offset(), self.ahead().len());
+            let position = self.offset();
+            let buffered = self.ahead().len();
             if buffered < SHORT_BYTES {
                 access.take_back(mem::take(&mut self.bytes));
                 let piece = access.read_piece(&self.file, position..self.end)?;

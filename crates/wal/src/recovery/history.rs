@@ -36,7 +36,8 @@ impl Wal {
         identity: DataIdentity,
     ) -> Result<(), RecoveryError<D::Error>> {
         let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
-        let (kind, file) = (manifest::kind(identity.storage_id), names::manifest());
+        let kind = manifest::kind(identity.storage_id);
+        let file = names::manifest();
         if let Some((sequence, payload)) = peek(&mut access, kind, &file)? {
             let sequence = manifest::next_sequence(sequence, false);
             access.run_all(&kind.replace(&file, sequence, &payload))?;

@@ -110,10 +110,8 @@ pub(super) fn refound<D: Disk>(
     } else {
         promise::encode_standalone(promise)
     };
-    let (kind, sequence) = (
-        promise::kind(opened.storage_id),
-        opened.promise_sequence + 1,
-    );
+    let kind = promise::kind(opened.storage_id);
+    let sequence = opened.promise_sequence + 1;
     let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
     access.run_all(&kind.replace(&names::promise(), sequence, &payload))?;
     Wal::claim(disk, me)?;
@@ -136,7 +134,8 @@ pub(super) fn replace_lost_promise<D: Disk>(
 ) -> Result<(u64, Promise), RecoveryError<D::Error>> {
     let promise = later_promise(last_epoch, standing);
     let kind = promise::kind(storage_id);
-    let (file, payload) = (names::promise(), promise::encode(promise));
+    let file = names::promise();
+    let payload = promise::encode(promise);
     // Overwriting needs no space. A file that must grow could stay half written, in the way of the
     // real one, which may only be missing for now.
     access.run_all(&if access.length(&file) == Some(slots::FILE_BYTES) {

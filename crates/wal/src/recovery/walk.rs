@@ -168,7 +168,8 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
 
     /// The highest zxid in any frame or header, whatever is missing before it.
     pub(super) fn last_zxid_shown(self) -> Result<Zxid, RecoveryError<D::Error>> {
-        let (mut last, mut budget) = (Zxid::ZERO, SEARCH_BYTES_MAX);
+        let mut last = Zxid::ZERO;
+        let mut budget = SEARCH_BYTES_MAX;
         for (at, file) in self.log.files.iter().enumerate().rev() {
             let mut cursor = self.cursor_at_start(at);
             loop {
@@ -514,7 +515,8 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
         end: (usize, u64),
         last: RecordId,
     ) -> Result<bool, RecoveryError<D::Error>> {
-        let (current, mut budget) = (self.log.manifest.incarnation, SEARCH_BYTES_MAX);
+        let current = self.log.manifest.incarnation;
+        let mut budget = SEARCH_BYTES_MAX;
         while (cursor.segment, cursor.offset()) < end {
             cursor.fill_buffer(self.access)?;
             if cursor

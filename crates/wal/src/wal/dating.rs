@@ -22,7 +22,8 @@ impl Wal {
     ) -> Vec<(Zxid, Option<T>)> {
         let mut time_after = |zxid| {
             let segment = self.segments.live.iter().find(|it| it.previous >= zxid)?;
-            let (id, mut offset) = (segment.id, as_u64(HEADER_BYTES));
+            let id = segment.id;
+            let mut offset = as_u64(HEADER_BYTES);
             let seed = Seed::new(self.storage_id, id.generation);
             let mut read = |offset, bytes: u64| {
                 let op = DiskOp::Read {

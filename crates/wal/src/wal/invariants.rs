@@ -10,7 +10,8 @@ impl Wal {
     #[doc(hidden)]
     pub fn check_invariants(&self, is_writing: bool, violated: &mut Violated) {
         let (floor, tail) = (self.history.floor(), self.history.tail());
-        let (live, ids) = (&self.segments.live, self.snapshots.ids());
+        let live = &self.segments.live;
+        let ids = self.snapshots.ids();
         let newest = self.newest_snapshot();
         let generations = self.segments.floor_generation..self.segments.next_generation;
         invariants! { violated;
@@ -44,7 +45,10 @@ impl Wal {
     }
 
     fn check_background_work(&self, violated: &mut Violated) {
-        let (mut bytes, mut removals, mut next, mut is_completing) = (0, 0, None, false);
+        let mut bytes = 0;
+        let mut removals = 0;
+        let mut next = None;
+        let mut is_completing = false;
         for (_, work) in &self.background {
             match work {
                 Background::SnapshotBytes(more) | Background::StagedBytes(more) => bytes += more,

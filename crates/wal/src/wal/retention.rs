@@ -153,7 +153,8 @@ impl Wal {
     }
 
     fn take_obsolete_snapshots(&mut self, has_room: bool) -> Vec<SnapshotId> {
-        let (ids, kept) = (self.snapshots.ids_mut(), self.config.snapshots_to_keep());
+        let ids = self.snapshots.ids_mut();
+        let kept = self.config.snapshots_to_keep();
         let old = ids.len().saturating_sub(kept);
         let Some(point) = self.undo.point else {
             return ids.drain(..old).collect();

@@ -50,7 +50,9 @@ impl Wal {
             return Issued::Waiting;
         }
         let mut ops = self.copy_metadata_files(&prefix);
-        let (zxid, chain, end) = (Zxid::ZERO, Chain::default(), self.history.tail().end);
+        let zxid = Zxid::ZERO;
+        let chain = Chain::default();
+        let end = self.history.tail().end;
         self.history = History::starting_at(IndexEntry { zxid, chain, end });
         let segments = self.segments.restart(zxid, chain);
         let snapshots = self.snapshots.clear();
@@ -69,7 +71,8 @@ impl Wal {
     /// The prefix for the files that an install is about to replace, if they are to be kept.
     pub(super) fn prefix_for_install(&mut self) -> Option<String> {
         let is_requested = core::mem::take(&mut self.copies.is_requested);
-        let (last, incarnation) = (self.history.tail().zxid, self.segments.incarnation);
+        let last = self.history.tail().zxid;
+        let incarnation = self.segments.incarnation;
         is_requested.then(|| names::set_aside_prefix(Cause::Replaced, last, incarnation))
     }
 
@@ -92,7 +95,8 @@ impl Wal {
 
     /// Step 1.
     pub(super) fn copy_metadata_files(&self, prefix: &str) -> Vec<DiskOp> {
-        let (server, storage_id) = (self.config.me, self.storage_id);
+        let server = self.config.me;
+        let storage_id = self.storage_id;
         let identity = identity::encode(DataIdentity { server, storage_id });
         let copy = names::set_aside(prefix, &names::identity());
         let mut ops = identity::KIND.create(&copy, &identity);

@@ -199,10 +199,12 @@ impl Follower {
             && download.received == download.id.bytes
             && cx.store.log_is_settled()
         {
-            let (id, meta) = (download.id, download.meta.clone());
+            let id = download.id;
+            let meta = download.meta.clone();
             self.late_chunks = download.requested.len();
             self.stage = Stage::Installing;
-            let (log, committed) = (cx.store.log.segments(), cx.store.committed());
+            let log = cx.store.log.segments();
+            let committed = cx.store.committed();
             assert!(
                 meta.zxid > committed,
                 "a snapshot is installed only if it is ahead of the commit point"

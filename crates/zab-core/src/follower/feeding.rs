@@ -62,7 +62,8 @@ impl Follower {
     /// Sends the observers what is committed, now or when the pause after the last round is over. A
     /// change of the members starts a round at once.
     pub(super) fn feed_when_due(&mut self, cx: &mut Context, now: Instant) {
-        let (committed, changes) = (cx.store.committed(), cx.store.configs().changes());
+        let committed = cx.store.committed();
+        let changes = cx.store.configs().changes();
         let feeding = &mut self.master.feeding;
         if (feeding.last_commit, feeding.last_changes) == (committed, changes) {
             return;

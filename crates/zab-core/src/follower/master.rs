@@ -109,7 +109,8 @@ impl Follower {
             return;
         };
         learner.heard_at = now;
-        let (from, what) = (learner.server, message.name());
+        let from = learner.server;
+        let what = message.name();
         let result = match message {
             Message::FollowerInfo { accepted, standing } => {
                 self.on_observer_info(cx, now, link, accepted, standing)
@@ -210,7 +211,9 @@ impl Follower {
     /// Sends waiting observers the epoch. One that has promised a later epoch waits for the leader,
     /// which begins a new epoch.
     pub(super) fn admit_observers(&mut self, cx: &mut Context) {
-        let (epoch, leader, admits) = (self.epoch, self.vote.leader, self.master.admits);
+        let epoch = self.epoch;
+        let leader = self.vote.leader;
+        let admits = self.master.admits;
         let admits = |cx: &Context, observer| match admits {
             Admission::None => false,
             Admission::OwnShare => is_in_share(cx, leader, observer),
@@ -270,7 +273,8 @@ impl Follower {
         zxid: Zxid,
     ) -> Result<(), ()> {
         let learner = self.master.learners.by_link.get_mut(&link).ok_or(())?;
-        let (was_synced, was_backlogged) = (learner.is_synced(), learner.is_backlogged(cx));
+        let was_synced = learner.is_synced();
+        let was_backlogged = learner.is_backlogged(cx);
         learner.on_ack(cx, zxid)?;
         learner.progress_at = now;
         if !was_synced {

@@ -106,7 +106,8 @@ impl Leader {
         let Some(sync) = self.syncs.back() else {
             return;
         };
-        let (round, confirmed) = (self.learners.ping_round, self.confirmed_round(cx));
+        let round = self.learners.ping_round;
+        let confirmed = self.confirmed_round(cx);
         let is_due = if confirmed >= round {
             sync.round > round
         } else {

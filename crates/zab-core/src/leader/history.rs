@@ -40,7 +40,8 @@ impl Leader {
         if cx.voters() == ServerSet::from_iter([cx.me]) {
             label.agreement = Agreement::Unanimous;
         }
-        let (history, value) = (&mut cx.history, cx.rng.next_u32());
+        let history = &mut cx.history;
+        let value = cx.rng.next_u32();
         history.label = Some(label);
         history.nonces.retain(|nonce| nonce.epoch < epoch);
         history.nonces.push(Nonce { epoch, value });
@@ -71,7 +72,8 @@ impl Leader {
         let Some(label) = cx.history.label else {
             return;
         };
-        let (mut holders, mut has_older_voter) = (self.synced(cx), false);
+        let mut holders = self.synced(cx);
+        let mut has_older_voter = false;
         // A voter that awaits readmission is in no quorum yet, but it has stored the id.
         let mut stored = ServerSet::from_iter([cx.me]);
         let learners = self.learners.by_link.values();

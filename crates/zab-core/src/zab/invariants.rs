@@ -74,7 +74,8 @@ pub(crate) fn a_leader_serves_only_with_its_marker_committed(zab: &Zab, leader: 
                 && zab.cx.store.current_epoch() == epoch
         }
         Stage::Synchronising(epoch) => {
-            let (marker, last) = (Zxid::marker(epoch), zab.cx.store.log.last());
+            let marker = Zxid::marker(epoch);
+            let last = zab.cx.store.log.last();
             // A new ensemble may name its members before it serves.
             last == marker || Some(last) == marker.successor()
         }
@@ -112,7 +113,8 @@ impl Zab {
     #[doc(hidden)]
     pub fn check_invariants(&self, violated: &mut Violated) {
         use Timer::{Connect, Feed, Finalize, Heartbeat, Prepare, Pulse, Renew, Resend, Silence};
-        let (store, role) = (&self.cx.store, self.cx.role());
+        let store = &self.cx.store;
+        let role = self.cx.role();
         let (foreign_timers, is_reported): (&[Timer], bool) = match self.role {
             RoleState::Looking(_) | RoleState::Seeking(_) => (
                 &[Silence, Prepare, Pulse, Renew, Feed, Heartbeat],

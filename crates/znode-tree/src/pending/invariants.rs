@@ -7,7 +7,10 @@ impl Pending {
     /// For the simulator. `applied` is the last complete transaction in the tree.
     #[doc(hidden)]
     pub fn check_invariants(&self, applied: Zxid, violated: &mut Violated) {
-        let (mut created, mut closing, mut growth, mut acl_nodes) = (0, 0, 0, 0);
+        let mut created = 0;
+        let mut closing = 0;
+        let mut growth = 0;
+        let mut acl_nodes = 0;
         for (_, note) in &self.notes.list {
             match note {
                 Note::EphemeralCreated(_) => created += 1,
