@@ -38,6 +38,14 @@ impl Caller {
         }
     }
 
+    /// The same, but it configures the members with their addresses.
+    pub(in crate::tests::cluster) fn with_addresses(self) -> Caller {
+        Caller {
+            has_only_a_rule: false,
+            ..self
+        }
+    }
+
     /// What it writes into a snapshot file.
     pub(super) fn stored(self, mut meta: SnapshotMeta) -> SnapshotMeta {
         if self.omits_segments {

@@ -18,6 +18,7 @@ impl World {
     pub(crate) fn heal(&mut self) {
         self.log(|| "heal".into());
         self.healed = true;
+        self.changes.clear();
         self.blocked.clear();
         self.mesh.clear();
         for id in self.server_ids() {

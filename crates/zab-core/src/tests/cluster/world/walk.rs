@@ -6,7 +6,7 @@ use crate::interface::Role;
 use crate::io::Input;
 use core::time::Duration;
 use std::vec::Vec;
-use zk_types::{Membership, ServerId};
+use zk_types::ServerId;
 
 impl World {
     /// One step of the walk.
@@ -104,26 +104,6 @@ impl World {
                 self.propose(id, length);
             }
             self.pass_soon(id, Input::BatchEnd);
-        }
-    }
-
-    /// Proposes any members that a server's check allows, after any of its ping rounds.
-    fn change_members(&mut self) {
-        let lines = self.server_ids().map(|id| match self.random.below(4) {
-            0 => std::string::String::new(),
-            1 => std::format!("server.{id}=h{id}:1:2:observer\n"),
-            _ => std::format!("server.{id}=h{id}:1:2\n"),
-        });
-        let members = Membership::parse(&lines.collect::<std::string::String>()).unwrap();
-        let age = self.random.pick(&[1, 2, u64::MAX]);
-        for id in self.server_ids() {
-            if let Some(zab) = &self.nodes[&id].zab
-                && zab.may_propose_members(&members, zab.next_ping_round().saturating_sub(age))
-            {
-                let (members, payload) = (members.clone(), [].into());
-                self.count(|| "ProposeMembers".into());
-                self.handle(id, Input::ProposeMembers { members, payload });
-            }
         }
     }
 
