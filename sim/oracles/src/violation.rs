@@ -1,7 +1,7 @@
 //! A violation of a rule, with the details that explain it.
 
 use crate::rule::Rule;
-use crate::wrong_result::Expected;
+pub use crate::wrong_result::Expected;
 use sim_core::internal::Micros;
 use sim_model::collections;
 use sim_model::wire::{Exchange, Frame, FrameKind};
@@ -22,7 +22,7 @@ pub struct Violation {
     /// The transactions concerned.
     pub zxids: Vec<u64>,
     /// For a wrong result. It is boxed, because every check returns a `Result` of this size.
-    pub(crate) expected: Option<Box<Expected>>,
+    pub expected: Option<Box<Expected>>,
     /// Whether the check of the whole history has found it, so that the last step is not at fault.
     pub is_found_afterwards: bool,
     /// Where its report ends, if it was found afterwards. `None` if the final state is at fault.

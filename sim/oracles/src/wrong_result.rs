@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 /// An operation, and the error code that it should have got.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Expected {
+pub struct Expected {
     operation: String,
     error: i32,
 }
