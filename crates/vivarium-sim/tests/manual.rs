@@ -2,11 +2,6 @@
 
 const PAGE: &str = include_str!("../../../docs/properties.md");
 
-fn first_block(language: &str) -> &'static str {
-    let (_, rest) = PAGE.split_once(&format!("```{language}\n")).unwrap();
-    rest.split_once("```").unwrap().0
-}
-
 #[test]
 fn the_page_shows_the_tested_register_and_set() {
     for source in [include_str!("register.rs"), include_str!("set.rs")] {
@@ -23,6 +18,11 @@ mod with_mutants {
     use crate::{history::failure, register::check_register, set::check_set};
     use proptest::prelude::{Just, ProptestConfig};
     use vivarium_sim::{Group::*, Step, Step::*, proptest};
+
+    fn first_block(language: &str) -> &'static str {
+        let (_, rest) = super::PAGE.split_once(&format!("```{language}\n")).unwrap();
+        rest.split_once("```").unwrap().0
+    }
 
     /// The reports of the page's seed and later ones, since a change of the server changes its run.
     fn reports(mutant: &str, steps: &[Step]) -> impl Iterator<Item = String> {
@@ -65,7 +65,7 @@ mod with_mutants {
         let is_shown = reports("sync-without-quorum", &steps).any(|report| {
             last = report;
             let mut printed = last.lines().map(wording);
-            let mut quoted = super::first_block("text").lines().map(wording);
+            let mut quoted = first_block("text").lines().map(wording);
             quoted.all(|line| line == ["..."] || printed.any(|it| it == line))
         });
         assert!(is_shown, "the page quotes no such report:\n{last}");

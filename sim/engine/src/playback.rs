@@ -100,7 +100,7 @@ impl Playback {
         };
         match missed {
             Some(when) => {
-                self.check_reply(&op.line, None, &format!("got no reply {when}; it {seen}"))
+                self.check_reply(&op.line, None, &format!("got no reply {when}; it {seen}"));
             }
             None => self.check_reply(&op.line, Some(&reply), &seen),
         }

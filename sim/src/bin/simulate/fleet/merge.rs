@@ -254,7 +254,8 @@ mod tests {
 
     #[test]
     fn shards_of_different_searches_are_refused() {
-        let changes: [(fn(&mut Findings), &str); 4] = [
+        type Change = fn(&mut Findings);
+        let changes: [(Change, &str); 4] = [
             (
                 |it| it.commit.push_str(", changed"),
                 "commit \"abc, changed\"",
