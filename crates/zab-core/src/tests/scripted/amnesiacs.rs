@@ -56,6 +56,20 @@ fn during_discovery_an_amnesiac_waits_for_a_log_that_is_not_ahead() {
     assert_eq!(offers(&mut machine), [link(3)]);
 }
 
+#[test]
+fn two_of_four_voters_offer_no_epoch_while_a_third_is_silent() {
+    let mut machine = leading_two_of(4);
+    send_info(&mut machine, 4, promise(1, Standing::Amnesiac));
+    let asked = pings(&mut machine);
+    let [(first, round), (second, _)] = asked[..] else {
+        panic!("both followers are asked: {asked:?}");
+    };
+    machine.recv(first, Message::Pong { round });
+    assert_eq!(offers(&mut machine), []);
+    machine.recv(second, Message::Pong { round });
+    assert_eq!(offers(&mut machine), [link(4)]);
+}
+
 /// Server 5 connects after the ping, and so is not asked.
 #[test]
 fn a_promise_confirms_a_leader_to_an_amnesiac_but_not_to_a_sync() {
@@ -128,6 +142,10 @@ fn the_mutants_that_trust_an_amnesiac_or_its_leader_too_soon_are_killed() {
         (
             "deposed-leader-offers-its-epoch",
             an_amnesiac_gets_the_epoch_once_a_voter_has_answered_since_it_connected,
+        ),
+        (
+            "half-the-voters-confirm-a-leader",
+            two_of_four_voters_offer_no_epoch_while_a_third_is_silent,
         ),
         ("amnesiac-pong-counted", an_amnesiac_confirms_no_sync),
         (
