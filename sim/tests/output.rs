@@ -80,6 +80,7 @@ fn merged_shards_have_the_counts_of_one_process() {
         ("merge shard-1 merged", "has merged results"),
         ("merge shard-1 whole", "N = 1"),
         ("merge shard-1 --out ./shard-1", "would be overwritten"),
+        ("merge shard-1 --out whole", "would be overwritten"),
         ("--shard 2/2 --out shard-1", "holds the shard 1/2"),
     ] {
         let text = simulate(&format!("fleet {arguments}"), 2);

@@ -9,7 +9,6 @@ use crate::{exit, internal_error, usage_error};
 use clap::Args;
 use serde::Serialize;
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -35,7 +34,7 @@ pub(super) struct Coverage {
     missing: Vec<u32>,
     unfinished: Vec<u32>,
     /// Their counts lack the runs before a restart, such as those at another commit.
-    restarted: Vec<u32>,
+    pub(super) restarted: Vec<u32>,
 }
 
 impl Coverage {
@@ -63,12 +62,20 @@ impl Coverage {
 
 pub(super) fn run(options: &Options) -> ExitCode {
     let out = (options.out.clone()).unwrap_or_else(|| output_directory().join("fleet-merged"));
-    let read = |directory: &PathBuf| Ok((directory.clone(), read(directory, &out)?));
+    let read = |directory: &PathBuf| Ok((directory.clone(), read(directory)?));
     let shards: Result<Vec<_>, String> = options.directories.iter().map(read).collect();
     let (findings, coverage) = match shards.and_then(|shards| merge(&shards)) {
         Ok(merged) => merged,
         Err(why) => return usage_error(format_args!("cannot merge: {why}")),
     };
+    if let Ok(Some(saved)) = Findings::load(&out)
+        && saved.progress != Progress::Merged
+    {
+        return usage_error(format_args!(
+            "cannot merge: the search in {} would be overwritten; choose another --out",
+            out.display()
+        ));
+    }
     if findings.commit == UNKNOWN_COMMIT || findings.commit.ends_with("changed") {
         eprintln!(
             "warning: the commit is \"{}\", so the shards may have run different code",
@@ -82,7 +89,7 @@ pub(super) fn run(options: &Options) -> ExitCode {
     super::finish(&summary, &out, options.json).map_or_else(internal_error, exit)
 }
 
-fn read(directory: &Path, out: &Path) -> Result<Findings, String> {
+fn read(directory: &Path) -> Result<Findings, String> {
     let refuse = |why: &str| Err(format!("{} {why}", directory.display()));
     let Some(findings) = Findings::load(directory)? else {
         return refuse("has no found.json; give the directory that a shard's --out named");
@@ -93,9 +100,6 @@ fn read(directory: &Path, out: &Path) -> Result<Findings, String> {
         _ if findings.search.near.is_some() => refuse("has a search with --near"),
         _ if !findings.is_consistent() => {
             refuse("is damaged: its counts do not match its seeds; run that shard again")
-        }
-        _ if fs::canonicalize(directory).ok() == fs::canonicalize(out).ok() => {
-            refuse("would be overwritten; choose another --out")
         }
         Progress::Running | Progress::Ended => Ok(findings),
     }

@@ -1,6 +1,6 @@
 //! Judges a search, and prints its summary as text or JSON.
 
-use super::findings::{Dropped, Findings};
+use super::findings::{Dropped, Findings, UNKNOWN_COMMIT};
 use super::merge::Coverage;
 use super::probes::Aim;
 use super::statistics::Statistics;
@@ -43,6 +43,7 @@ impl Summary<'_> {
         let is_partial = self.coverage().is_some_and(Coverage::is_partial);
         let reasons = [
             (is_partial, "shards are missing or unfinished"),
+            (self.has_tested_nothing(), "no run was made at this commit"),
             (self.misses_rules(), "some rules were never checked"),
             (self.has_too_many_voids(), "too many runs were void"),
             (
@@ -82,6 +83,16 @@ impl Summary<'_> {
     fn is_fair_sample(&self) -> bool {
         let search = &self.findings.search;
         search.near.is_none() && search.shard.is_none()
+    }
+
+    /// Whether finished shards were resumed at another commit, which leaves them nothing to run.
+    fn has_tested_nothing(&self) -> bool {
+        let findings = self.findings;
+        let has_restarted = match self.coverage() {
+            Some(coverage) => !coverage.restarted.is_empty(),
+            None => findings.search.shard.is_some() && findings.counted_from != findings.first,
+        };
+        has_restarted && findings.counts.runs() == 0
     }
 
     /// Whether the search was long enough to check every rule, and did not.
@@ -137,6 +148,9 @@ impl Summary<'_> {
                 "The counts have restarted. The failures cover seeds {}..{}.\n",
                 findings.first, findings.next
             ));
+        }
+        if self.has_tested_nothing() {
+            lines.push("FAILED: no run was made at this commit; start again with --from.\n".into());
         }
         if self.has_too_many_voids() {
             lines.push(format!(
@@ -196,9 +210,13 @@ impl Summary<'_> {
         print!("{}{}", self.headline(), self.never_checked_text());
         for Dropped { failure, commit } in self.dropped() {
             let (seeds, rule) = (failure.seeds(), &failure.rule);
+            let origin = match commit.as_str() {
+                UNKNOWN_COMMIT => "release or commit that found it.".to_owned(),
+                commit => format!("commit: {commit}"),
+            };
             println!(
                 "Dropped a saved failure, because its runs now pass ({seeds}): {rule}\n  \
-                 It may still be a bug. To see it again, go back to the commit: {commit}"
+                 It may still be a bug. To see it again, go back to the {origin}"
             );
         }
         println!("see {}", page.display());
@@ -251,6 +269,22 @@ mod tests {
         long.counts.profiles.remove(&Profile::Lite);
         long.counts.merge(&long.counts.clone());
         assert_eq!(judge(&long).0, Verdict::Pass);
+    }
+
+    #[test]
+    fn a_finished_shard_does_not_pass_at_another_commit() {
+        let mut findings = search(&Profile::FLEET, 10, 0);
+        let search = Search {
+            shard: "1/1".parse().ok(),
+            length: Some(10),
+            ..Search::default()
+        };
+        findings.resume(search.clone(), "abc".to_owned(), &[]);
+        assert_eq!(judge(&findings).0, Verdict::Pass);
+        findings.resume(search, "def".to_owned(), &[]);
+        let (verdict, text) = judge(&findings);
+        assert_eq!(verdict, Verdict::Harness);
+        assert!(text.contains("FAILED: no run was made"), "{text}");
     }
 
     #[test]
