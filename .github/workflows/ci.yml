@@ -157,7 +157,7 @@ jobs:
       - run: rustup toolchain install
       - uses: Swatinem/rust-cache@v2
       - run: cargo install --locked cargo-semver-checks@0.51.0
-      - run: cargo semver-checks --baseline-rev 369d217 --release-type minor
+      - run: cargo semver-checks --baseline-rev f7dfbba --release-type minor
 
   deny:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'

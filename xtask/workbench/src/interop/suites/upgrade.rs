@@ -17,9 +17,9 @@ use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
-const RELEASES: [&str; 11] = [
+const RELEASES: [&str; 12] = [
     "04d516c", "7a031db", "9446534", "a51200a", "7f4588a", "e091ef6", "c1974b0", "d49519f",
-    "34c287c", "f300317", "369d217",
+    "34c287c", "f300317", "369d217", "f7dfbba",
 ];
 
 const SERVERS: usize = 3;
