@@ -153,6 +153,14 @@ impl Order {
         self.send_until(conn, Instant::ZERO);
     }
 
+    /// Withholds the output of the chosen connections until their next confirmation.
+    pub(crate) fn revoke_leases(&mut self, is_chosen: impl Fn(ConnId) -> bool) {
+        let leased = self.lease_ends().map(|(conn, _)| conn);
+        for conn in Vec::from_iter(leased.filter(|conn| is_chosen(*conn))) {
+            self.pipelines.expect_mut(conn).lease.send_until = Some(Instant::ZERO);
+        }
+    }
+
     /// Records that every leader counts the timeout of a connection's session from `renewed_at` or
     /// later.
     pub(crate) fn extend_lease(&mut self, conn: ConnId, renewed_at: Instant, timeout_ms: i32) {
