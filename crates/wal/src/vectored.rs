@@ -29,6 +29,12 @@ impl VectoredTask {
         matches!(self.task.op, DiskOp::Sync { .. })
     }
 
+    /// Whether the operation is a [`DiskOp::Read`].
+    #[doc(hidden)]
+    pub fn is_read(&self) -> bool {
+        matches!(self.task.op, DiskOp::Read { .. })
+    }
+
     /// Whether [`VectoredTask::into_task`] needs no copy.
     pub fn is_contiguous(&self) -> bool {
         self.bytes.is_none()
