@@ -20,7 +20,7 @@ mod timeouts;
 use self::disk_wait::DiskWait;
 use self::flow_control::Dials;
 use self::link::{ClosedBy, Link, Stage};
-use self::processes::Processes;
+use self::processes::{CALLBACK_MAX, Processes};
 use self::timeouts::Stall;
 use crate::ledger::Ledger;
 use crate::observation::{Limits, Notice, PeerLink};
@@ -434,7 +434,12 @@ impl Links {
         if !self.impostors.is_empty() {
             return Servers::MAX;
         }
-        self.with_learners(|link| self.now - link.read_at <= span)
+        self.with_learners(|link| {
+            // The server first hears of a held learner when it lets it in, and no message shows when
+            // that was: an amnesiac gets no reply until the other voters have answered.
+            let is_unanswered = link.may_be_held && !link.has_epoch;
+            self.now - link.read_at <= span + if is_unanswered { CALLBACK_MAX } else { 0 }
+        })
     }
 
     /// The peers that have asked to follow this server, and may vote.

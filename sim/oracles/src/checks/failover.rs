@@ -97,6 +97,10 @@ impl Oracles {
             Rule::SlowDisk.checked();
             return Ok(());
         }
+        if self.ledger.last() < zab.delivered {
+            // The size of a record is known once a server has applied it, so a later step checks this.
+            return Ok(());
+        }
         let not_durable = zab.durable.0 + 1..=zab.committed.0;
         let mut configs = self.peers.config_records.range(not_durable);
         if configs.next().is_some() {

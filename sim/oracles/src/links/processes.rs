@@ -7,7 +7,7 @@ use sim_core::internal::{ConnNumber, Micros, SECOND, Side};
 use sim_model::collections::{SortedMap, SortedSet};
 use sim_model::peer_frames::{PeerMessage, Reader};
 
-const CALLBACK_MAX: Micros = 4 * SECOND;
+pub(super) const CALLBACK_MAX: Micros = 4 * SECOND;
 
 #[derive(Clone, Default)]
 pub(super) struct Processes {
