@@ -481,6 +481,10 @@ impl Links {
         links.fold(bit(self.server), |set, link| set | bit(link.peer))
     }
 
+    pub(crate) fn has_impostor(&self) -> bool {
+        !self.impostors.is_empty()
+    }
+
     /// An impostor sends illegal messages, and its handshake replaces the link of the real server.
     fn is_excused_by_impostor(&self, rule: Rule) -> bool {
         if !self.impostors.is_empty() {

@@ -167,6 +167,13 @@ impl Oracles {
             | Notice::Diverged => {
                 self.expired_epochs.insert(zab.current.0);
             }
+            // The leader begins a new epoch for that learner after up to `syncLimit`, when the
+            // faults may be over. A real learner keeps the ensemble unhealthy until then.
+            Notice::Protocol(Note::LockedOut { .. })
+                if self.links[server].as_ref().expect(STARTED).has_impostor() =>
+            {
+                self.expired_epochs.insert(zab.current.0);
+            }
             _ => {}
         }
         let links = self.links[server].as_mut().expect(STARTED);
@@ -219,7 +226,7 @@ impl Oracles {
                     .server(term.server));
             }
             Rule::StableLeader
-                .excused("because this epoch's counter ran out, a restore ended it, or one of its servers diverged");
+                .excused("because this epoch's counter ran out, a restore or an impostor ended it, or one of its servers diverged");
         }
         Rule::StableLeader.checked();
         Ok(())
