@@ -51,7 +51,7 @@ impl Order {
                 "output is flushed, or waits for a leader or a lease" =>
                     pipeline.out.is_empty() || is_kept || pipeline.flush == Flush::Scheduled,
                 "output stays within a confirmed lease" => send_until.is_none_or(|until| {
-                    sent_at < until || sent_at < self.lease().confirmed_at() + self.config.tick
+                    sent_at <= until || sent_at < self.lease().confirmed_at() + self.config.tick
                 }),
             }
         }

@@ -157,7 +157,9 @@ impl Order {
     pub(crate) fn revoke_leases(&mut self, is_chosen: impl Fn(ConnId) -> bool) {
         let leased = self.lease_ends().map(|(conn, _)| conn);
         for conn in Vec::from_iter(leased.filter(|conn| is_chosen(*conn))) {
-            self.pipelines.expect_mut(conn).lease.send_until = Some(Instant::ZERO);
+            let lease = &mut self.pipelines.expect_mut(conn).lease;
+            // What was sent so far was covered, or needed no lease.
+            lease.send_until = Some(lease.flushed_at);
         }
     }
 
