@@ -417,6 +417,7 @@ impl Service {
         }
         if status.is_member != port.status.is_member {
             port.role_since = now;
+            port.has_granted = false;
             self.all_idle_at = None;
         }
         if std::mem::replace(&mut port.snapshots_received, snapshots) != snapshots {
