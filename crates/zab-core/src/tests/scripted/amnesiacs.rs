@@ -100,11 +100,12 @@ fn a_promise_confirms_a_leader_to_an_amnesiac_but_not_to_a_sync() {
 #[test]
 fn an_amnesiac_confirms_no_sync() {
     let mut machine = leading_two_of(4);
-    machine.step(Input::Sync { tag: SyncTag(5) });
     send_info(&mut machine, 4, promise(1, Standing::Amnesiac));
-    confirm(&mut machine, &[2]);
+    confirm(&mut machine, &[2, 3]);
     send_ack_epoch(&mut machine, 4);
     machine.recv(link(4), Message::Ack { zxid: z(2, 1) });
+    machine.step(Input::Sync { tag: SyncTag(5) });
+    confirm(&mut machine, &[2]);
     machine.wait(TICK);
     machine.step(Input::Timeout);
     confirm(&mut machine, &[4]);
