@@ -57,16 +57,23 @@ fn during_discovery_an_amnesiac_waits_for_a_log_that_is_not_ahead() {
 }
 
 #[test]
-fn two_of_four_voters_offer_no_epoch_while_a_third_is_silent() {
+fn two_of_four_voters_offer_only_an_epoch_that_has_begun() {
+    let mut machine = elected(4);
+    for peer in [2, 3] {
+        send_info(&mut machine, peer, promise(1, Standing::Member));
+    }
+    send_info(&mut machine, 4, promise(1, Standing::Amnesiac));
+    machine.take_outputs();
+    send_ack_epoch(&mut machine, 2);
+    confirm(&mut machine, &[2]);
+    assert_eq!(offers(&mut machine), []);
+    confirm(&mut machine, &[3]);
+    send_ack_epoch(&mut machine, 3);
+    assert_eq!(offers(&mut machine), [link(4)]);
+
     let mut machine = leading_two_of(4);
     send_info(&mut machine, 4, promise(1, Standing::Amnesiac));
-    let asked = pings(&mut machine);
-    let [(first, round), (second, _)] = asked[..] else {
-        panic!("both followers are asked: {asked:?}");
-    };
-    machine.recv(first, Message::Pong { round });
-    assert_eq!(offers(&mut machine), []);
-    machine.recv(second, Message::Pong { round });
+    confirm(&mut machine, &[2]);
     assert_eq!(offers(&mut machine), [link(4)]);
 }
 
@@ -100,12 +107,11 @@ fn a_promise_confirms_a_leader_to_an_amnesiac_but_not_to_a_sync() {
 #[test]
 fn an_amnesiac_confirms_no_sync() {
     let mut machine = leading_two_of(4);
+    machine.step(Input::Sync { tag: SyncTag(5) });
     send_info(&mut machine, 4, promise(1, Standing::Amnesiac));
-    confirm(&mut machine, &[2, 3]);
+    confirm(&mut machine, &[2]);
     send_ack_epoch(&mut machine, 4);
     machine.recv(link(4), Message::Ack { zxid: z(2, 1) });
-    machine.step(Input::Sync { tag: SyncTag(5) });
-    confirm(&mut machine, &[2]);
     machine.wait(TICK);
     machine.step(Input::Timeout);
     confirm(&mut machine, &[4]);
@@ -146,7 +152,7 @@ fn the_mutants_that_trust_an_amnesiac_or_its_leader_too_soon_are_killed() {
         ),
         (
             "half-the-voters-confirm-a-leader",
-            two_of_four_voters_offer_no_epoch_while_a_third_is_silent,
+            two_of_four_voters_offer_only_an_epoch_that_has_begun,
         ),
         ("amnesiac-pong-counted", an_amnesiac_confirms_no_sync),
         (
