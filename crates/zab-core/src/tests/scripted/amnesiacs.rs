@@ -57,7 +57,7 @@ fn during_discovery_an_amnesiac_waits_for_a_log_that_is_not_ahead() {
 }
 
 #[test]
-fn two_of_four_voters_offer_only_an_epoch_that_has_begun() {
+fn two_of_four_voters_offer_only_an_established_epoch() {
     let mut machine = elected(4);
     for peer in [2, 3] {
         send_info(&mut machine, peer, promise(1, Standing::Member));
@@ -69,6 +69,25 @@ fn two_of_four_voters_offer_only_an_epoch_that_has_begun() {
     assert_eq!(offers(&mut machine), []);
     confirm(&mut machine, &[3]);
     send_ack_epoch(&mut machine, 3);
+    assert_eq!(offers(&mut machine), [link(4)]);
+
+    // The epoch has begun, but no follower has acknowledged its marker.
+    let mut machine = elected(4);
+    for peer in [2, 3] {
+        send_info(&mut machine, peer, promise(1, Standing::Member));
+    }
+    for peer in [2, 3] {
+        send_ack_epoch(&mut machine, peer);
+    }
+    machine.take_outputs();
+    send_info(&mut machine, 4, promise(1, Standing::Amnesiac));
+    let asked = pings(&mut machine);
+    let [(first, round), (second, _)] = asked[..] else {
+        panic!("both followers are asked: {asked:?}");
+    };
+    machine.recv(first, Message::Pong { round });
+    assert_eq!(offers(&mut machine), []);
+    machine.recv(second, Message::Pong { round });
     assert_eq!(offers(&mut machine), [link(4)]);
 
     let mut machine = leading_two_of(4);
@@ -152,7 +171,7 @@ fn the_mutants_that_trust_an_amnesiac_or_its_leader_too_soon_are_killed() {
         ),
         (
             "half-the-voters-confirm-a-leader",
-            two_of_four_voters_offer_only_an_epoch_that_has_begun,
+            two_of_four_voters_offer_only_an_established_epoch,
         ),
         ("amnesiac-pong-counted", an_amnesiac_confirms_no_sync),
         (
