@@ -225,32 +225,20 @@ fn a_report_has_the_expected_reply_and_the_events_of_its_znode() {
 #[test]
 fn a_report_gives_the_cause_and_ends_with_the_failing_step() {
     let writes = "knob snapshot_txns = 4\nknob window_bytes_max = 1000\nknob chunk_bytes = 64
-        knob earlier_handshakes = [3]\nat 1s: load c1 to c1 children 100\nfaults end at 3s";
-    for (mutant, fault, cause, rule) in [
-        (
-            "start-forgets-the-sessions",
-            "crash",
-            "s1 loaded its state from `snapshot.",
-            "S31",
-        ),
-        (
-            "allowance-assumed",
-            "wipe",
-            "within the allowed number of requests",
-            "S10",
-        ),
-    ] {
-        let scenario = format!("{writes}\nat 2s: {fault} s1 back 1ms");
-        fs::write(format!("{DIRECTORY}/cause.zks"), scenario).expect("the directory is writable");
-        simulate("--scenario cause.zks", 0);
-        let text = simulate(&format!("--scenario cause.zks --mutant {mutant}"), 10);
-        let last_event = text.lines().nth_back(1).unwrap();
-        assert!(text.contains(cause), "{text}");
-        assert!(
-            last_event.contains(&format!("this step violates {rule}")),
-            "{text}"
-        );
-    }
+        at 1s: load c1 to c1 children 100\nfaults end at 3s";
+    let scenario = format!("{writes}\nat 2s: crash s1 back 1ms");
+    fs::write(format!("{DIRECTORY}/cause.zks"), scenario).expect("the directory is writable");
+    simulate("--scenario cause.zks", 0);
+    let text = simulate(
+        "--scenario cause.zks --mutant start-forgets-the-sessions",
+        10,
+    );
+    let last_event = text.lines().nth_back(1).unwrap();
+    assert!(
+        text.contains("s1 loaded its state from `snapshot."),
+        "{text}"
+    );
+    assert!(last_event.contains("this step violates S31"), "{text}");
 }
 
 /// The lines of the report on a scenario that goes on after the mutant has acted, last first.

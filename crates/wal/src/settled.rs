@@ -96,8 +96,8 @@ pub enum Settled {
         /// The bytes; empty when the file is gone or the offset is at its end.
         bytes: Vec<u8>,
     },
-    /// The bytes of one [`crate::Wal::stage_into`] or [`crate::Wal::stage`] call were written or
-    /// dropped. The install reports any error.
+    /// The bytes of one [`crate::Wal::stage_into`] call were written or dropped. The install
+    /// reports any error.
     Staged,
     /// A staged snapshot is verified, durable, and the base of the log.
     Installed(Ticket),

@@ -7,7 +7,8 @@ use crate::support::harness::{Harness, config, recover};
 use crate::support::model::{Sink, State, txn};
 use crate::support::rng::Rng;
 use wal::{Directory, Disk, DiskOp, DiskTask, File, FreeSpace, Replacement, Settled, Ticket, Wal};
-use zk_types::{Chain, Epoch, Promise, Record, RecordBody, Standing, Zxid};
+use wal::{Evidence, Loss, Opening, RecoveryError, Refused, Repair, SnapshotSink, WalConfig};
+use zk_types::{Chain, Epoch, Promise, Record, RecordBody, SnapshotMeta, Standing, Zxid};
 
 const HISTORY: &[u8] = b"our history";
 const OFFERED: Promise = Promise {
@@ -438,4 +439,46 @@ fn old_files_make_way_only_on_a_full_volume_and_only_once_they_are_released() {
     wal.release_old_files(&|history, last| (history, last) == (HISTORY, end));
     assert!(is_kept_with(&mut wal, 1 << 30) && !wal.keeps_old_files());
     assert!(!is_kept_with(&mut wal, 0));
+}
+
+/// A sink that answers [`SnapshotSink::opening`] after a loss, and keeps the loss.
+struct Deciding(Option<Opening>, Option<Loss>);
+
+impl SnapshotSink for Deciding {
+    fn begin(&mut self, _: &SnapshotMeta) {}
+
+    fn body(&mut self, _: &[u8]) -> Result<(), Refused> {
+        Ok(())
+    }
+
+    fn end(&mut self) -> Result<(), Refused> {
+        Ok(())
+    }
+
+    fn discard(&mut self) {}
+
+    fn opening(&mut self, evidence: &Evidence<'_>) -> Option<Opening> {
+        self.1 = evidence.loss;
+        self.0
+    }
+}
+
+#[test]
+fn the_sink_can_overrule_the_repair_policy() {
+    let disk = without(&member().0, |file| file.name == "manifest");
+    for (repair, answer, starts_empty) in [
+        (Repair::Nobody, None, false),
+        (Repair::Nobody, Some(Opening::Empty), true),
+        (Repair::Peers, None, true),
+        (Repair::Peers, Some(Opening::Refused), false),
+    ] {
+        let (mut disk, mut sink) = (disk.clone(), Deciding(answer, None));
+        let before = contents(&disk);
+        match Wal::recover(WalConfig { repair, ..config() }, &mut disk, 1, &mut sink) {
+            Ok((_, found)) => assert!(starts_empty && found.records.is_empty()),
+            Err(error) => assert!(!starts_empty && matches!(error, RecoveryError::Damaged { .. })),
+        }
+        assert_eq!(sink.1, Some(Loss::Records));
+        assert!(contents(&disk) == before, "the files are left alone");
+    }
 }

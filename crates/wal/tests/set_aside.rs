@@ -6,7 +6,7 @@ use crate::support::disk::{Crash, MemDisk};
 use crate::support::harness::{Harness, config, recover, snapshot_file};
 use crate::support::model::State;
 use crate::truncation::queued_log;
-use wal::{Directory, Disk, File, FreeSpace, Repair, Settled, Ticket, Wal, WalConfig};
+use wal::{Directory, Disk, File, FreeSpace, Repair, Settled, Ticket, Unread, Wal, WalConfig};
 use zk_types::{Epoch, RecordBody, Zxid};
 
 /// A copy has no promise, so only a log without peers can use it.
@@ -110,7 +110,7 @@ fn replace(wal: &mut Wal, epoch: u32) {
         .records
         .push(other.next(Epoch(epoch), RecordBody::Marker));
     let (id, meta, bytes) = snapshot_file(&other);
-    wal.stage(id, 0, &bytes);
+    wal.stage_into(id, 0, &bytes, &mut Unread);
     wal.keep_replaced_files();
     wal.install(Ticket(0), id, &meta);
     wal.flush();

@@ -6,16 +6,25 @@ use serde::{Deserialize, Serialize};
 
 /// The first thing to send over a dialled link: get it from [`crate::Zab::handshake`], and pass it
 /// to the other server in [`crate::io::Input::Accepted`].
-///
-/// The default stands for a server of a release that sent none.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Handshake {
     /// Whether the operator marked its disk as new.
     pub mark: DiskMark,
-    /// Whether it understands [`crate::io::Message::Heartbeat`]. As long as any learner does not,
-    /// only [`crate::Settings::sync_limit`] detects a silent leader.
-    pub reads_heartbeats: bool,
+    /// Always sent as `true`, and ignored on receipt. Callers serialise this struct, so the field's
+    /// name and position are a format, and 0.1.12 sends no heartbeats to a peer that says `false`.
+    pub(crate) reads_heartbeats: bool,
     /// Its history, if it has [`crate::Settings::history`].
     pub outline: Option<Outline>,
+}
+
+impl Default for Handshake {
+    /// The handshake of a server without a disk mark and without [`crate::Settings::history`].
+    fn default() -> Handshake {
+        Handshake {
+            mark: DiskMark::None,
+            reads_heartbeats: true,
+            outline: None,
+        }
+    }
 }

@@ -1,5 +1,5 @@
-//! Sums up a verdict for whoever decides how a server starts, and words a refusal. `zab-node`
-//! decides for its servers. For other users of the log, [`Repair`] does.
+//! Sums up a verdict for whoever decides how a server starts, and words a refusal.
+//! [`SnapshotSink::opening`] decides, or else [`Repair`].
 
 use super::access::Access;
 use super::verdict::Verdict;
@@ -9,15 +9,15 @@ use crate::format::names;
 use crate::{Disk, Repair, SnapshotSink};
 use zk_types::{Epoch, Record, Standing, mutant};
 
-/// What the files show, before anything is written.
+/// What the files show, for [`SnapshotSink::opening`].
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Evidence<'a> {
-    /// The worst that is lost.
+    /// The worst that is lost; `None` if the files are whole.
     pub loss: Option<Loss>,
     /// The stored voter state, if the promise can be read.
     pub standing: Option<Standing>,
-    /// See [`crate::Wal::run_standalone`].
+    /// Server only. See [`crate::Wal::run_standalone`].
     pub ran_standalone: bool,
     /// See [`crate::Wal::recovered_history`].
     pub history: &'a [u8],
@@ -39,13 +39,14 @@ pub enum Loss {
     Records,
 }
 
-/// What recovery does with the files.
+/// What recovery does with the files; the answer of [`SnapshotSink::opening`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Opening {
-    /// It opens their log.
+    /// It opens their log. After a [`Loss`], that is safe only if no other server relies on this
+    /// one. After [`Loss::Records`], it also cuts the log at the damage.
     Files,
-    /// It leaves them alone, and returns an empty log. This requires a [`Loss`].
+    /// It leaves them alone, and returns an empty log. Without a [`Loss`], recovery panics.
     Empty,
     /// It leaves them alone, and fails.
     Refused,
@@ -69,11 +70,7 @@ impl<E> Verdict<E> {
         let has_peers = repair == Repair::Peers;
         match state.opening(&evidence) {
             Some(opening) => opening,
-            None if evidence.loss.is_some()
-                && (state.has_other_voters(evidence.records) || has_peers) =>
-            {
-                Opening::Empty
-            }
+            None if has_peers && evidence.loss.is_some() => Opening::Empty,
             None if !has_peers && self.lacks_data(access, state) => Opening::Refused,
             None => Opening::Files,
         }
@@ -103,9 +100,7 @@ impl<E> Verdict<E> {
 
     fn lacks_data<D: Disk>(&self, access: &Access<'_, D>, state: &dyn SnapshotSink) -> bool {
         let is_invalid = |it: &Finding| matches!(it, Finding::SnapshotInvalid { .. });
-        let loss = self.loss(access);
-        loss == Some(Loss::Records)
-            || loss == Some(Loss::History) && state.shares_history()
+        self.loss(access) == Some(Loss::Records)
             || !state.can_rebuild_from_log() && access.findings.iter().any(is_invalid)
     }
 

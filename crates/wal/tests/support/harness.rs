@@ -7,7 +7,7 @@ use super::disk::{Crash, MemDisk};
 use super::model::{Model, Sink, State, body_of, member};
 use super::rng::Rng;
 use std::collections::{BTreeMap, VecDeque};
-use wal::{Directory, DiskOp, DiskTask, Lane, Recovered, Repair, Settled, TaskId, Ticket};
+use wal::{Directory, DiskOp, DiskTask, Lane, Recovered, Repair, Settled, TaskId, Ticket, Unread};
 use wal::{Wal, WalConfig};
 use zk_types::{Epoch, Promise, RecordBody, ServerId, SnapshotId, SnapshotMeta, Zxid};
 
@@ -261,7 +261,7 @@ impl Harness {
     }
 
     pub(crate) fn stage(&mut self, id: SnapshotId, offset: usize, bytes: &[u8]) {
-        self.wal.stage(id, offset as u64, bytes);
+        self.wal.stage_into(id, offset as u64, bytes, &mut Unread);
         self.pending[STAGES] += 1;
     }
 

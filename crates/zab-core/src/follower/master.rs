@@ -164,9 +164,8 @@ impl Follower {
                 Ok(())
             }
             // An observer that was just promoted.
-            Message::HeartbeatAck if learner.reads_heartbeats => Ok(()),
+            Message::HeartbeatAck => Ok(()),
             Message::App { .. }
-            | Message::HeartbeatAck
             | Message::History { .. }
             | Message::Heartbeat { .. }
             | Message::LeaderInfo { .. }

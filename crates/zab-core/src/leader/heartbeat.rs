@@ -18,14 +18,13 @@ const ISOLATED_HEARTBEATS_MAX: u32 = 3;
 impl Leader {
     /// Starts the heartbeats of a learner that was just sent the epoch.
     pub(super) fn begin_heartbeats(&mut self, cx: &mut Context, now: Instant, link: LinkId) {
-        let timeout_ms = self.timeout_ms(cx);
+        let timeout_ms = announced_timeout_ms(cx);
         let learner = &self.learners.by_link[&link];
         let timeout = cx.settings.failover_timeout_in_effect();
         if timeout.is_some() || cx.expects_pause {
             learner.send_heartbeat(cx, timeout_ms);
         }
         if let Some(timeout) = timeout
-            && learner.reads_heartbeats
             && !cx.timers.is_set(Timer::Heartbeat)
         {
             cx.set_timer(Timer::Heartbeat, now + timeout / HEARTBEATS_PER_TIMEOUT);
@@ -36,9 +35,9 @@ impl Leader {
         let timeout = cx.settings.failover_timeout_in_effect();
         let timeout = timeout.expect("heartbeats set the timer");
         cx.set_timer(Timer::Heartbeat, now + timeout / HEARTBEATS_PER_TIMEOUT);
-        let timeout_ms = self.timeout_ms(cx);
+        let timeout_ms = announced_timeout_ms(cx);
         self.learners.send_heartbeats(cx, timeout_ms);
-        if timeout_ms > 0 && !cx.expects_pause && self.is_isolated(cx, now, timeout * 3 / 2) {
+        if !cx.expects_pause && self.is_isolated(cx, now, timeout * 3 / 2) {
             self.isolated_heartbeats += 1;
         } else {
             self.isolated_heartbeats = 0;
@@ -58,26 +57,9 @@ impl Leader {
         // A 0 resets a learner's schedule. After a long timeout, its next acknowledgement would
         // come so late that this server would find itself isolated.
         self.learners.send_heartbeats(cx, 0);
-        let timeout_ms = self.timeout_ms(cx);
+        let timeout_ms = announced_timeout_ms(cx);
         self.learners.send_heartbeats(cx, timeout_ms);
         self.learners.begin_round(cx);
-    }
-
-    /// The timeout that heartbeats announce. It is 0 while a learner of an earlier release follows:
-    /// that one would go on serving its clients for `sync_limit`, while a new leader expires their
-    /// sessions.
-    fn timeout_ms(&self, cx: &Context) -> u32 {
-        let mut learners = self.learners.by_link.values();
-        let has_older = learners.any(|learner| learner.knows_epoch() && !learner.reads_heartbeats);
-        let timeout = if cx.expects_pause {
-            // With 0, a voter that is catching up would wait `init_limit` for a leader that hangs,
-            // while the election needs its vote.
-            Some(cx.ticks(cx.settings.sync_limit))
-        } else {
-            cx.settings.failover_timeout_in_effect()
-        };
-        let timeout = timeout.filter(|_| !has_older).unwrap_or_default();
-        u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX)
     }
 
     /// Whether the voters that have been silent for so long could elect another leader.
@@ -92,4 +74,16 @@ impl Leader {
         matches!(self.stage, Stage::Broadcasting(_))
             && cx.store.configs().is_quorum_in_force(silent)
     }
+}
+
+/// The timeout that heartbeats announce; 0 if only `sync_limit` applies.
+fn announced_timeout_ms(cx: &Context) -> u32 {
+    let timeout = if cx.expects_pause {
+        // With 0, a voter that is catching up would wait `init_limit` for a leader that hangs,
+        // while the election needs its vote.
+        Some(cx.ticks(cx.settings.sync_limit))
+    } else {
+        cx.settings.failover_timeout_in_effect()
+    };
+    u32::try_from(timeout.unwrap_or_default().as_millis()).unwrap_or(u32::MAX)
 }

@@ -241,9 +241,8 @@ impl Leader {
             Message::Pong { round } => self.on_pong(cx, now, link, round),
             Message::Sync { serial } => self.on_learner_sync(cx, link, serial),
             Message::App { bytes } => self.on_app(cx, link, bytes),
-            Message::HeartbeatAck if learner.reads_heartbeats => Ok(Next::Stay),
-            Message::HeartbeatAck
-            | Message::History { .. }
+            Message::HeartbeatAck => Ok(Next::Stay),
+            Message::History { .. }
             | Message::Heartbeat { .. }
             | Message::LeaderInfo { .. }
             | Message::Diff

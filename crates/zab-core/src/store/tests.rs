@@ -39,11 +39,13 @@ fn append(store: &mut Store, outbox: &mut Outbox, zxids: &[Zxid]) -> Vec<Ticket>
         let record = store.record(*zxid, body);
         store.append(outbox, record);
     }
-    select!(outbox.drain(..), Output::Append { ticket, .. } => ticket)
+    select!(outbox.drain(..), Output::AppendBatch { ticket, .. } => ticket)
 }
 
 fn delivered(outbox: &mut Outbox) -> Vec<Zxid> {
-    select!(outbox.drain(..), Output::Deliver(record) => record.zxid)
+    let batches = select!(outbox.drain(..), Output::DeliverBatch(batch) => batch);
+    let records = batches.iter().flat_map(|batch| batch.iter());
+    records.map(|record| record.zxid).collect()
 }
 
 fn snapshot(zxid: Zxid) -> (SnapshotId, SnapshotMeta) {

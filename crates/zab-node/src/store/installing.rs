@@ -80,7 +80,8 @@ impl Store {
             loader.discard();
             staged.reader = None;
         }
-        self.wal.stage(id, offset, bytes);
+        // The loader has had the bytes above, where the reason for a refusal is kept.
+        self.wal.stage_into(id, offset, bytes, &mut Unread);
     }
 
     pub(super) fn abandon_staged(&mut self, loader: &mut dyn Loader) {

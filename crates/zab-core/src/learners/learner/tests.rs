@@ -58,7 +58,7 @@ fn write(cx: &mut Context, counter: u32) {
     let record = cx.store.record(z(counter), body);
     cx.store.append(&mut cx.outbox, record);
     cx.outbox
-        .retain(|output| !matches!(output, Output::Append { .. }));
+        .retain(|output| !matches!(output, Output::AppendBatch { .. }));
 }
 
 fn sent(cx: &mut Context) -> Vec<Message> {

@@ -214,7 +214,6 @@ impl Disk {
                 let records = records.with_tickets(ticket);
                 writes.extend(records.map(|(ticket, it)| (ticket, Write::Append(it.clone()))));
             }
-            Output::Append { ticket, record } => writes.push_back((ticket, Write::Append(record))),
             Output::Truncate { ticket, to } => writes.push_back((ticket, Write::Truncate(to))),
             Output::WritePromise { ticket, promise } => {
                 writes.push_back((ticket, Write::Promise(promise)));

@@ -136,11 +136,9 @@ impl Fuzzer {
                 | Output::SetAside { .. }
                 | Output::WriteHistory { .. }
                 | Output::WritePromise { .. }
-                | Output::Append { .. }
                 | Output::AppendBatch { .. }
                 | Output::Truncate { .. }
                 | Output::DeliverBatch(_)
-                | Output::Deliver(_)
                 | Output::SyncDone { .. }
                 | Output::App { .. }
                 | Output::Members { .. }

@@ -1,4 +1,4 @@
-//! How many chunks of a snapshot are requested at once, also between different releases.
+//! How many chunks of a snapshot are requested at once.
 
 use super::at_follower::{awaiting_sync, chunk, requested_offsets};
 use super::at_leader::{ack_epoch, connect, link, offering_snapshot};
@@ -6,11 +6,6 @@ use super::*;
 use std::collections::VecDeque;
 
 const MILLI: Duration = Duration::from_millis(1);
-
-fn connect_current(machine: &mut Machine, peer: u64) {
-    connect(machine, peer);
-    machine.step(Input::LearnerReadsAllowance { link: link(peer) });
-}
 
 /// Lets a connected, empty learner request chunks while no read completes. Returns the allowance
 /// that it is sent, and how many requests are accepted.
@@ -40,27 +35,19 @@ fn the_allowance_is_what_the_backlog_has_room_for() {
     ] {
         let mut machine = offering_snapshot();
         machine.zab.cx.settings.learner_backlog_bytes_max = backlog;
-        connect_current(&mut machine, 3);
+        connect(&mut machine, 3);
         assert_eq!(allowances(&mut machine, 3), expected);
     }
 }
 
 #[test]
-fn a_learner_that_returns_with_an_earlier_release_is_sent_no_allowance() {
-    let mut machine = offering_snapshot();
-    connect_current(&mut machine, 3);
-    connect(&mut machine, 3);
-    assert_eq!(allowances(&mut machine, 3), (None, 2));
-}
-
-#[test]
-fn a_leader_and_an_observer_master_remember_a_learner_from_their_election() {
+fn a_learner_that_connects_during_the_election_gets_an_allowance() {
     let looking = |peer| {
         let mut disk = recovered(&[], promise(1, Standing::Member));
         (disk.base, disk.committed) = (Some(at_leader::snapshot()), z(1, 1));
         let mut machine = Machine::new(config(2, 3), disk);
         machine.zab.cx.settings.observer_masters = true;
-        connect_current(&mut machine, peer);
+        connect(&mut machine, peer);
         machine
     };
     let mut leader = looking(3);

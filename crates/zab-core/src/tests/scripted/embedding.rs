@@ -78,7 +78,7 @@ fn a_handshake_states_the_mark_and_the_newest_part_of_the_history() {
     let absent = Handshake::default();
     assert_eq!(
         (absent.mark, absent.reads_heartbeats, absent.outline),
-        (DiskMark::None, false, None)
+        (DiskMark::None, true, None)
     );
 }
 
@@ -106,7 +106,7 @@ fn the_recommended_settings_have_the_timeouts_of_apache_and_assume_nothing_about
         (it.counter_max, it.first_counter),
         (u32::MAX - 65_536, None)
     );
-    assert!(it.uses_batches && !it.reconfigurable && !it.observer_masters);
+    assert!(!it.reconfigurable && !it.observer_masters);
     assert_eq!(it.mark, DiskMark::None);
     assert!(!it.ran_standalone && !it.runs_standalone && !it.delivers_ahead_of_disk);
     assert_eq!(

@@ -2,7 +2,7 @@
 //! its disk stalls.
 
 use super::at_follower::{following, proposal};
-use super::at_leader::{EPOCH, accept, link, send_ack_epoch};
+use super::at_leader::{EPOCH, connect, link, send_ack_epoch};
 use super::*;
 use crate::interface::Role;
 use crate::io::Note;
@@ -126,12 +126,8 @@ fn a_leader_without_heartbeats_is_never_suspected() {
     }
 }
 
-pub(super) fn join(machine: &mut Machine, peer: u64, reads_heartbeats: bool) {
-    let handshake = Handshake {
-        reads_heartbeats,
-        ..Handshake::default()
-    };
-    accept(machine, peer, handshake);
+pub(super) fn join(machine: &mut Machine, peer: u64) {
+    connect(machine, peer);
     let (accepted, standing) = (Epoch(1), Standing::Member);
     machine.recv(link(peer), Message::FollowerInfo { accepted, standing });
     send_ack_epoch(machine, peer);
@@ -150,7 +146,7 @@ fn leader(voters: u64) -> Machine {
     let disk = recovered(&[z(1, 0), z(1, 1)], promise(1, Standing::Member));
     let mut machine = Machine::new(settings, disk);
     machine.suggest(1);
-    join(&mut machine, 2, true);
+    join(&mut machine, 2);
     assert_eq!(machine.zab.summary().role, Role::Leading { epoch: EPOCH });
     assert!(machine.messages().contains(&HEARTBEAT));
     machine
@@ -176,29 +172,6 @@ fn a_leader_steps_down_when_the_silent_voters_could_replace_it() {
     assert!(serves(&one_of_two));
 }
 
-#[test]
-fn an_older_learner_gets_no_heartbeat_and_restores_the_sync_limit() {
-    let mut machine = leader(3);
-    join(&mut machine, 3, false);
-    advance(&mut machine, TIMEOUT * 10);
-    assert!(serves(&machine));
-    let mut heartbeats = Vec::new();
-    for output in machine.take_outputs() {
-        if let Output::Send { link, message } = output
-            && let Message::Heartbeat { timeout_ms } = message
-        {
-            heartbeats.push((link, timeout_ms));
-        }
-    }
-    assert_eq!(heartbeats, [(link(2), 0); 40]);
-    let close_reason = machine.close_reason(link(3), Message::HeartbeatAck);
-    assert_eq!(close_reason, Some(CloseReason::Illegal));
-
-    machine.step(Input::Disconnected { link: link(3) });
-    advance(&mut machine, TIMEOUT / 4);
-    assert!(machine.messages().contains(&HEARTBEAT));
-}
-
 /// The timeouts in the heartbeats since the last call.
 fn announced(machine: &mut Machine) -> Vec<Duration> {
     let mut timeouts = Vec::new();
@@ -218,7 +191,7 @@ fn the_sync_limit_replaces_the_failover_timeout_while_a_pause_is_expected() {
 
     let mut without_failover = machine.clone();
     without_failover.zab.cx.settings.failover_timeout = None;
-    join(&mut without_failover, 3, true);
+    join(&mut without_failover, 3);
     assert_eq!(announced(&mut without_failover), [TICK * 100]);
 
     advance(&mut machine, TIMEOUT * 10);
@@ -239,7 +212,7 @@ fn advance_with_acks(machine: &mut Machine, timeouts: u32) {
 #[test]
 fn a_leader_delivers_ahead_of_its_disk_up_to_a_bound_and_then_steps_down() {
     let mut machine = leader(3);
-    join(&mut machine, 3, true);
+    join(&mut machine, 3);
     machine.disk = Disk::Hangs;
     let write = |machine: &mut Machine, counter, followers: &[u64]| {
         machine.propose(&[1; 600]);
@@ -311,11 +284,7 @@ fn a_commit_is_delivered_once_it_is_durable_even_without_a_leader() {
 fn a_learner_that_connects_during_the_election_may_answer_heartbeats() {
     let member = promise(1, Standing::Member);
     let mut machine = Machine::new(config(1, 3), recovered(&[z(1, 0)], member));
-    let handshake = Handshake {
-        reads_heartbeats: true,
-        ..Handshake::default()
-    };
-    accept(&mut machine, 2, handshake);
+    connect(&mut machine, 2);
     machine.suggest(1);
     assert_eq!(machine.zab.summary().learners.len(), 1);
     assert_eq!(machine.close_reason(link(2), Message::HeartbeatAck), None);

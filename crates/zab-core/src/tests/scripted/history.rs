@@ -1,4 +1,4 @@
-//! Agreement on the history's id, with learners of this release and of earlier ones.
+//! Agreement on the history's id, with learners that keep a history and ones that do not.
 
 use super::at_leader::{accept, link, send_ack_epoch};
 use super::*;
@@ -13,7 +13,7 @@ fn elected() -> Machine {
     machine
 }
 
-/// Synchronises a follower. One of an earlier release has no outline.
+/// Synchronises a follower. One without `Settings::history` has no outline.
 fn join(machine: &mut Machine, peer: u64, outline: Option<Outline>) {
     let handshake = Handshake {
         outline,
@@ -79,7 +79,7 @@ fn a_leader_keeps_an_id_that_its_predecessor_may_have_committed() {
 }
 
 #[test]
-fn a_committed_id_survives_the_downgrade_of_one_of_its_holders() {
+fn a_committed_id_survives_a_holder_that_turns_its_history_off() {
     let mut machine = elected();
     join(&mut machine, 2, None);
     join(&mut machine, 3, Some(with_id_7(Agreement::Committed)));

@@ -199,7 +199,6 @@ impl Machine {
             if let Output::WritePromise { ticket, .. }
             | Output::WriteHistory { ticket, .. }
             | Output::AppendBatch { ticket, .. }
-            | Output::Append { ticket, .. }
             | Output::Truncate { ticket, .. } = output
             {
                 Some(*ticket)

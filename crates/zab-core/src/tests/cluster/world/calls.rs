@@ -14,7 +14,6 @@ const STALE_MAX: usize = 24;
 pub(crate) struct Caller {
     /// Whether it delays and repeats inputs, and passes some for no reason.
     pub(super) is_erratic: bool,
-    pub(super) uses_batches: bool,
     /// Whether it configures voters without addresses.
     pub(super) has_only_a_rule: bool,
     omits_segments: bool,
@@ -24,7 +23,6 @@ impl Caller {
     /// Calls as the server does.
     pub(crate) const SERVER: Caller = Caller {
         is_erratic: false,
-        uses_batches: true,
         has_only_a_rule: false,
         omits_segments: false,
     };
@@ -32,7 +30,6 @@ impl Caller {
     pub(in crate::tests::cluster) fn any(random: &mut Random) -> Caller {
         Caller {
             is_erratic: !random.one_in(3),
-            uses_batches: !random.one_in(5),
             has_only_a_rule: random.one_in(3),
             omits_segments: random.one_in(4),
         }

@@ -14,8 +14,6 @@ impl World {
         self.count(|| name_of(&output));
         if let Output::AppendBatch { records, .. } = &output {
             records.iter().for_each(|record| self.on_append(id, record));
-        } else if let Output::Append { record, .. } = &output {
-            self.on_append(id, record);
         } else if let Output::Truncate { to, .. } = &output {
             self.check_truncation(id, *to);
         }
@@ -61,7 +59,6 @@ impl World {
             }
             Output::WritePromise { .. }
             | Output::WriteHistory { .. }
-            | Output::Append { .. }
             | Output::AppendBatch { .. }
             | Output::Truncate { .. } => unreachable!("the disk has taken it"),
             Output::SetAside { ticket } => self.node(id).disk.set_aside = Some(ticket),
@@ -95,7 +92,6 @@ impl World {
                 }
                 self.node(id).disk.install = Some((ticket, file, meta));
             }
-            Output::Deliver(record) => self.deliver(id, &record),
             Output::DeliverBatch(records) => records.iter().for_each(|it| self.deliver(id, it)),
             Output::Role(role) => {
                 let node = self.node(id);

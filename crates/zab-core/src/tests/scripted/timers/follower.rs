@@ -99,7 +99,7 @@ fn bytes_from_the_leader_are_acknowledged_and_relayed_at_a_limited_rate() {
         ..shipped(2, 3)
     }));
     machine.step(Input::FeedObservers);
-    join(&mut machine, 4, true);
+    join(&mut machine, 4);
     machine.recv(leader, HEARTBEAT);
     machine.take_outputs();
     for (pause, to, name) in [(375, leader, "HEARTBEATACK"), (125, link(4), "HEARTBEAT")] {

@@ -24,12 +24,13 @@ fn elected(settings: Settings) -> Machine {
     machine
 }
 
-/// Server 1 of three leads these followers, which read no heartbeats.
+/// Server 1 of three leads these followers, without a failover timeout.
 fn leading(followers: &[u64]) -> Machine {
-    let mut machine = elected(shipped(1, 3));
-    followers
-        .iter()
-        .for_each(|peer| join(&mut machine, *peer, false));
+    let mut machine = elected(Settings {
+        failover_timeout: None,
+        ..shipped(1, 3)
+    });
+    followers.iter().for_each(|peer| join(&mut machine, *peer));
     machine
 }
 
@@ -124,9 +125,9 @@ fn a_closed_link_is_noted_only_for_a_member_that_followed() {
         (member_of(1, &without_third), true, false),
     ] {
         let mut machine = elected(settings);
-        join(&mut machine, 2, false);
+        join(&mut machine, 2);
         if follows {
-            join(&mut machine, 3, false);
+            join(&mut machine, 3);
         } else {
             send_info(&mut machine, 3, MEMBER);
         }
@@ -138,7 +139,7 @@ fn a_closed_link_is_noted_only_for_a_member_that_followed() {
 #[test]
 fn a_silent_or_slow_learner_is_dropped_at_its_limit() {
     use CloseReason::{Silence, Slow};
-    let synchronised = |machine: &mut Machine| join(machine, 3, false);
+    let synchronised = |machine: &mut Machine| join(machine, 3);
     let owes_an_ack = |machine: &mut Machine| {
         synchronised(machine);
         machine.wait(millis(300));
@@ -206,7 +207,7 @@ fn a_leader_without_a_quorum_steps_down_after_sync_limit() {
 #[test]
 fn a_leader_sends_four_heartbeats_per_timeout_and_steps_down_at_the_third_in_isolation() {
     let mut machine = elected(shipped(1, 3));
-    join(&mut machine, 2, true);
+    join(&mut machine, 2);
     for _ in 0..2 {
         machine = assert_timer(&machine, millis(250), &silent, &sends(link(2), "HEARTBEAT"));
     }
@@ -243,8 +244,8 @@ fn a_leader_with_a_stalled_disk_steps_down_sooner_if_that_holds_up_delivery() {
             learner_backlog_bytes_max: 1_000,
             ..shipped(1, 3)
         });
-        join(&mut machine, 2, false);
-        join(&mut machine, 3, false);
+        join(&mut machine, 2);
+        join(&mut machine, 3);
         machine.disk = Disk::Hangs;
         for counter in 1..=3 {
             machine.propose(&[1; 600]);

@@ -42,7 +42,7 @@ const QUICK: [&str; 2] = ["standalone:w::looking", "fork::ww:looking"];
 enum Origin {
     /// A copy of the ensemble that ran by itself.
     Fork,
-    /// The same, under release 0.1.2 or earlier.
+    /// The same, with data that has no nonces.
     ForkWithoutNonces,
     Standalone,
     /// Another ensemble.
