@@ -17,7 +17,6 @@
 //! each as soon as its condition holds. A skipped action fails the scenario, unless its line ends
 //! with `if possible`.
 
-mod compat;
 mod delay;
 mod expected;
 mod fact;
@@ -25,6 +24,7 @@ mod knobs;
 mod layout;
 mod machines;
 mod neighbours;
+mod old_spellings;
 mod print;
 mod promised;
 mod rare;

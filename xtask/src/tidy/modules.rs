@@ -81,8 +81,7 @@ fn module_of(file: &str) -> Module {
     parts
 }
 
-/// The modules that a module uses or declares. Tests may use anything, and so may the deprecated
-/// adapters in `compat`, which the modules that they came from re-export.
+/// The modules that a module uses or declares. Tests may use anything.
 fn uses(sources: &BTreeMap<Module, String>) -> BTreeMap<Module, BTreeSet<Module>> {
     let resolve = |module: &Module, path: &[String]| resolve(module, path, sources);
     let root = sources.get(&Module::new());
@@ -94,7 +93,7 @@ fn uses(sources: &BTreeMap<Module, String>) -> BTreeMap<Module, BTreeSet<Module>
     let is_test = |module: &Module| module.iter().any(|part| part.contains("tests"));
     let mut uses = BTreeMap::new();
     for (module, text) in sources {
-        if module.is_empty() || is_test(module) || module == &["compat"] {
+        if module.is_empty() || is_test(module) {
             continue;
         }
         let used = paths(text).into_iter().filter_map(|path| {

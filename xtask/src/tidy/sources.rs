@@ -1,5 +1,5 @@
-//! Checks Rust sources for unfinished code, sleeping tests, uses of std in the pure (sans-IO)
-//! crates, and mutants that hide the correct code.
+//! Checks Rust sources for unfinished code, superseded APIs, sleeping tests, uses of std in the
+//! pure (sans-IO) crates, and mutants that hide the correct code.
 
 use super::files::tracked;
 use super::{Findings, PURE};
@@ -20,6 +20,9 @@ const FORBIDDEN: [(&str, &str); 4] = [
     ),
     (concat!("db", "g!("), "leftover debug output"),
 ];
+
+/// Ways to mark an item as deprecated.
+const DEPRECATIONS: [&str; 2] = [concat!("#[depre", "cated"), concat!("#![depre", "cated")];
 
 /// Ways to wait for time instead of an event.
 const SLEEPS: [&str; 2] = [concat!("thread::sl", "eep("), concat!("time::sl", "eep(")];
@@ -58,7 +61,8 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
         .collect();
     for (name, text) in &sources {
         let is_test = test_modules.iter().any(|module| is_in_module(name, module));
-        for finding in unfinished(text).chain(sleeping_tests(name, text)) {
+        let found = unfinished(text).chain(superseded(text));
+        for finding in found.chain(sleeping_tests(name, text)) {
             findings.error(format!("{name}:{finding}"));
         }
         let is_in = |crate_name: &&str| name.starts_with(&format!("crates/{crate_name}/src/"));
@@ -125,6 +129,23 @@ fn unfinished(text: &str) -> impl Iterator<Item = String> {
             .filter(move |(what, _)| line.contains(what))
             .map(move |(what, why)| format!("{number}: {what}…: {why}"))
     })
+}
+
+/// Finds deprecated items and `compat` modules.
+fn superseded(text: &str) -> impl Iterator<Item = String> {
+    let is_superseded = |line: &str| {
+        let words = Vec::from_iter(line.split([' ', ';']));
+        words.windows(2).any(|pair| pair == ["mod", "compat"])
+            || DEPRECATIONS.iter().any(|what| line.starts_with(what))
+    };
+    numbered(text)
+        .filter(move |(_, line)| is_superseded(line.trim()))
+        .map(|(number, _)| {
+            format!(
+                "{number}: delete a superseded API, and give the upgrade step in the changelog; a \
+                 reader of stored data belongs in its format's module"
+            )
+        })
 }
 
 /// Finds sleeps in test files and test modules.
@@ -211,6 +232,17 @@ mod tests {
         let found: Vec<String> = unfinished(&text).collect();
         assert_eq!(found.len(), 1);
         assert!(found[0].starts_with("2: "), "{found:?}");
+    }
+
+    #[test]
+    fn deprecated_items_and_compat_modules_are_found() {
+        let attribute = format!("    {}(note = \"use b\")]", DEPRECATIONS[0]);
+        for line in [&attribute, "mod compat;", concat!("pub mod", " compat {")] {
+            assert_eq!(superseded(line).count(), 1, "{line}");
+        }
+        for line in ["#[expect(deprecated)]", "mod compatibility;"] {
+            assert_eq!(superseded(line).count(), 0, "{line}");
+        }
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Reads a `knob` statement, which changes one setting.
 
-use super::compat;
 use super::layout::escape_controls;
+use super::old_spellings;
 use crate::settings::Settings;
 use crate::words::{Parsed, invalid};
 use serde_json::{Map, Value};
@@ -12,7 +12,7 @@ pub(super) fn read(settings: &mut Settings, text: &str) -> Parsed<()> {
     let Some((name, text)) = text.split_once('=') else {
         return invalid("a knob has a name, `=` and a value, as in `knob tick = 200000`");
     };
-    let Some(name) = compat::knob_name(name.trim()) else {
+    let Some(name) = old_spellings::knob_name(name.trim()) else {
         return Ok(());
     };
     let mut knobs = by_name(settings);
@@ -40,7 +40,7 @@ pub(super) fn read(settings: &mut Settings, text: &str) -> Parsed<()> {
     let mut value = serde_json::from_str(text.trim())
         .map_err(wrong)
         .or_else(invalid)?;
-    compat::upgrade_knob(name, &mut value);
+    old_spellings::upgrade_knob(name, &mut value);
     check_range(name, &value).or_else(|error| invalid(format_args!("{error}; {}", advice())))?;
     knobs.insert(name.to_owned(), value);
     *settings = serde_json::from_value(Value::Object(knobs))

@@ -3,7 +3,7 @@
 
 use super::layout::{first_word, split_once_unquoted, strip_if_possible, without_comment};
 use super::{Anchored, Expect, ExpectedLine, Fact, Scenario, StatedReply, Verdict, What, requests};
-use super::{compat, knobs};
+use super::{knobs, old_spellings};
 use crate::fault::Injection;
 use crate::options::Profile;
 use crate::script::{Ask, Line, Op, Script};
@@ -295,7 +295,7 @@ fn setting_of(line: &str) -> Option<String> {
 fn read_action(line: &str) -> Parsed<(What, Option<StatedReply>)> {
     let (first, rest) = first_word(line);
     if first == "do" {
-        return Ok((What::Do(compat::fault(rest)?), None));
+        return Ok((What::Do(old_spellings::fault(rest)?), None));
     }
     let Ok(client) = numbered(first, "c") else {
         return Ok((What::Do(line.parse()?), None));

@@ -8,8 +8,7 @@ use std::fmt::Write as _;
 /// The share of each crate's lines that runs must reach.
 const PERCENT_MIN: usize = 90;
 
-/// Excluded because they only format reports. The deprecated adapters in `compat.rs` are excluded
-/// too.
+/// Excluded because they only format reports.
 const PRINTING: [&str; 2] = [
     "replica/src/audit_entry.rs",
     "replica/src/report/connection.rs",
@@ -23,9 +22,8 @@ pub(super) fn measured_files(lcov: &str) -> impl Iterator<Item = (&str, &str)> {
     lcov.split("SF:").skip(1).filter_map(|record| {
         let path = record.lines().next()?;
         let path = path.rsplit_once("crates/").map_or(path, |(_, path)| path);
-        let is_excluded = path.ends_with("/compat.rs")
-            || path.starts_with(NODE)
-            || PRINTING.iter().any(|start| path.starts_with(start));
+        let is_excluded =
+            path.starts_with(NODE) || PRINTING.iter().any(|start| path.starts_with(start));
         (!is_excluded).then_some((path, record))
     })
 }
@@ -143,12 +141,11 @@ mod tests {
     }
 
     #[test]
-    fn an_unreached_file_fails_unless_it_is_an_adapter_or_excused() {
+    fn an_unreached_file_fails_unless_it_is_excused() {
         let reached = (0..9).map(|n| file(&format!("wal/src/{n}.rs"), 10));
         let reached: String = reached.collect();
         let with = |path| problems(&(reached.clone() + &file(path, 0)));
         assert_eq!(with("wal/src/b.rs"), ["no run reaches crates/wal/src/b.rs"]);
-        assert!(with("wal/src/compat.rs").is_empty());
         assert!(with("wal/src/tool.rs").is_empty());
     }
 
