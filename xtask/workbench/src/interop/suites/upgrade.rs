@@ -1,6 +1,7 @@
-//! A rolling upgrade of three servers from each release to this build, while clients write. Each
-//! version leads the other at some point, and readmits a server of the other whose disk was
-//! replaced.
+//! Upgrades three servers from each release to this build, while clients write.
+//!
+//! From the latest release, the upgrade is rolling: each version leads the other at some point, and
+//! readmits a server of the other whose disk was replaced. From an older one, all servers stop.
 
 use super::super::Against;
 use super::super::report::Report;
@@ -8,7 +9,7 @@ use super::super::writers::{ALIVE, Writers, Written, longest_gap, parent_path};
 use crate::ensemble::{Ensemble, binary};
 use crate::process::{self, cargo, output, program, target};
 use crate::zk::{Session, Zk};
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
@@ -17,7 +18,8 @@ use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
-const RELEASES: [&str; 12] = [
+const LATEST_RELEASE: &str = "2780dfb";
+const OLDER_RELEASES: [&str; 12] = [
     "04d516c", "7a031db", "9446534", "a51200a", "7f4588a", "e091ef6", "c1974b0", "d49519f",
     "34c287c", "f300317", "369d217", "f7dfbba",
 ];
@@ -26,8 +28,8 @@ const SERVERS: usize = 3;
 const CLIENTS: usize = 30;
 /// How many writes all servers apply between two restarts.
 const WRITES_BETWEEN: u64 = 500;
-/// How many elections the wanted server may lose before it is made the only possible leader.
-const ELECTIONS_MAX: usize = 4;
+/// How many elections the wanted server may lose before the test gives up.
+const ELECTIONS_MAX: usize = 8;
 const TIMEOUT: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(10);
 
@@ -39,11 +41,14 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
         return Ok(());
     }
     if let Some(path) = std::env::var_os("RELEASED") {
-        return upgrade_from(std::path::absolute(path)?, "RELEASED", report);
+        let released = std::path::absolute(path)?;
+        return upgrade_from(released, "RELEASED", Rollout::one_at_a_time, report);
     }
-    for commit in RELEASES {
+    let older = OLDER_RELEASES.map(|commit| (commit, Rollout::all_at_once as Plan));
+    let latest = (LATEST_RELEASE, Rollout::one_at_a_time as Plan);
+    for (commit, plan) in older.into_iter().chain([latest]) {
         match build_release(commit)? {
-            Some(released) => upgrade_from(released, commit, report)?,
+            Some(released) => upgrade_from(released, commit, plan, report)?,
             None => report.skipped(&format!(
                 "git does not have the commit {commit}: name its program in RELEASED"
             )),
@@ -52,7 +57,7 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
     Ok(())
 }
 
-fn upgrade_from(released: PathBuf, release: &str, report: &mut Report) -> Result<()> {
+fn upgrade_from(released: PathBuf, release: &str, plan: Plan, report: &mut Report) -> Result<()> {
     println!("        from {release}");
     let name = format!("upgrade-{release}");
     let parent = target().join("ensembles");
@@ -65,7 +70,7 @@ fn upgrade_from(released: PathBuf, release: &str, report: &mut Report) -> Result
     rollout.ensemble.add_client_addresses()?;
     rollout.ensemble.start_all()?;
     let writers = Writers::start(rollout.ensemble.client(0), CLIENTS)?;
-    let upgraded = rollout.upgrade_all();
+    let upgraded = plan(&mut rollout);
     let written = writers.stop();
     upgraded?;
 
@@ -152,7 +157,9 @@ fn verify(
     Ok(())
 }
 
-/// An ensemble during a rolling upgrade, and the steps so far.
+type Plan = fn(&mut Rollout) -> Result<()>;
+
+/// An ensemble during an upgrade, and the steps so far.
 struct Rollout {
     ensemble: Ensemble,
     new_program: PathBuf,
@@ -161,9 +168,18 @@ struct Rollout {
 }
 
 impl Rollout {
+    fn all_at_once(&mut self) -> Result<()> {
+        self.await_writes()?;
+        let from = Instant::now();
+        (0..SERVERS).try_for_each(|server| self.stop(server))?;
+        self.upgraded.extend(0..SERVERS);
+        (0..SERVERS).try_for_each(|server| self.start(server))?;
+        self.end_step("upgrade all", from)
+    }
+
     /// With equal logs the higher server id wins an election, so the plan never needs the first
     /// server to lead.
-    fn upgrade_all(&mut self) -> Result<()> {
+    fn one_at_a_time(&mut self) -> Result<()> {
         let [first, second, third] = [0, 1, 2];
         self.await_writes()?;
         self.elect(second)?;
@@ -195,32 +211,7 @@ impl Rollout {
                 leader => self.restart("restart", leader, |_| Ok(()))?,
             }
         }
-        match self.leader()? {
-            leader if leader == wanted => Ok(()),
-            leader => self.elect_by_longer_log(wanted, leader),
-        }
-    }
-
-    /// Releases up to 0.1.2 make no callbacks, so a single new server among them doubts its address
-    /// and ranks last. It must still lead when no other has the whole log. This interrupts service.
-    fn elect_by_longer_log(&mut self, wanted: usize, leader: usize) -> Result<()> {
-        let rival = (0..SERVERS).find(|server| ![wanted, leader].contains(server));
-        let (rival, from) = (rival.expect("there is a third server"), Instant::now());
-        self.stop(rival)?;
-        self.await_writes_on(&[wanted, leader])?;
-        self.stop(leader)?;
-        self.start(rival)?;
-        let started = Instant::now();
-        while self.ensemble.leader() != Some(wanted) {
-            ensure!(
-                started.elapsed() < TIMEOUT,
-                "server {} has the longer log, but does not lead",
-                wanted + 1
-            );
-            thread::sleep(POLL);
-        }
-        self.start(leader)?;
-        self.end_step("restart two at once", from)
+        bail!("server {} lost {ELECTIONS_MAX} elections", wanted + 1)
     }
 
     fn restart(
@@ -270,15 +261,11 @@ impl Rollout {
     /// Waits until all servers serve, and each has applied further writes.
     fn await_writes(&mut self) -> Result<()> {
         self.ensemble.wait_until_all_serve(TIMEOUT)?;
-        self.await_writes_on(&Vec::from_iter(0..SERVERS))
-    }
-
-    fn await_writes_on(&mut self, servers: &[usize]) -> Result<()> {
-        let nodes = |server: &usize| self.ensemble.status(*server).map(|status| status.nodes);
-        let most = servers.iter().filter_map(nodes).max();
+        let nodes = |server| self.ensemble.status(server).map(|status| status.nodes);
+        let most = (0..SERVERS).filter_map(nodes).max();
         let wanted = most.context("nobody serves")? + WRITES_BETWEEN;
         let started = Instant::now();
-        while servers.iter().any(|server| nodes(server) < Some(wanted)) {
+        while (0..SERVERS).any(|server| nodes(server) < Some(wanted)) {
             ensure!(
                 started.elapsed() < TIMEOUT,
                 "not all servers apply {WRITES_BETWEEN} writes in {TIMEOUT:?}"
