@@ -21,7 +21,7 @@ pub struct Config {
     /// This server's id; 1 for a standalone server.
     pub me: ServerId,
     /// Every voter, with the text after `server.N=` in canonical form; empty for a standalone
-    /// server.
+    /// server. For observers, groups or weights, set [`crate::Settings::members`] instead.
     pub members: Vec<(ServerId, String)>,
     /// The unit of the two limits below, and of session expiry.
     pub tick: Duration,

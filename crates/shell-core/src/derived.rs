@@ -42,7 +42,7 @@ impl ServerSettings {
             .collect();
         if let (Some(peers), Some(_)) = (&self.encryption.peers, self.peer_listen) {
             warnings.extend(TlsWarning::for_peers(peers.acceptor().options()));
-            let members = self.listed_members();
+            let members = self.replica.listed_members();
             let addresses = members.iter().flat_map(|(_, member)| &member.addresses);
             let hosts: Vec<String> = addresses.map(|address| address.host.clone()).collect();
             warnings.extend(TlsWarning::for_hosts(peers, &hosts));

@@ -239,7 +239,7 @@ pub(crate) fn recover_replica(
     let clock = Clock::start();
     derive_facts(&mut settings.config.facts, directories);
     descriptors::reserve(&mut settings, descriptors::limit());
-    let is_standalone = settings.members.is_empty() && settings.config.members.is_empty();
+    let is_standalone = settings.listed_members().is_empty();
     let recorder = recorder(record, report);
     let replica = Recorded::start(settings, &mut disk, clock.now(), clock.wall(), recorder);
     let replica = replica.map_err(|StartError::Recovery(error)| {

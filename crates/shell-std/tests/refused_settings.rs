@@ -53,6 +53,11 @@ fn empty_password(settings: &mut Settings) {
     users.insert("zk".to_owned(), Password(String::new()));
 }
 
+fn list_voters(settings: &mut Settings, ports: &[&str]) {
+    let voter = |(id, ports)| (ServerId(id), format!("localhost:{ports}"));
+    settings.config.members = (1..).zip(ports).map(voter).collect();
+}
+
 fn migrate(settings: &mut Settings) {
     settings.migrate_from = vec![("localhost".to_owned(), 7)];
 }
@@ -72,7 +77,7 @@ fn standalone_with_ttls(settings: &mut Settings, id: u64) {
 fn dangerous_settings_are_refused_and_odd_ones_are_warnings() {
     use SettingsError::*;
     type Row = (fn(&mut Settings), Result<Vec<SettingsError>, SettingsError>);
-    let rows: [Row; 14] = [
+    let rows: [Row; 17] = [
         (|_| {}, Ok(vec![])),
         (empty_password, Err(EmptyPeerPassword("zk".to_owned()))),
         (
@@ -86,6 +91,12 @@ fn dangerous_settings_are_refused_and_odd_ones_are_warnings() {
         (
             |it| (it.peer_auth.required, it.peer_auth.service) = (true, Some("zk/h@R".into())),
             Ok(vec![]),
+        ),
+        (|it| list_voters(it, &["1:2", "3:4", "5:6"]), Ok(vec![])),
+        (|it| list_voters(it, &["1:2", "3:4"]), Err(TwoMemberLists)),
+        (
+            |it| list_voters(it, &["1:2", "3:4", "7:8"]),
+            Err(TwoMemberLists),
         ),
         (migrate, Ok(vec![])),
         (migrate_with_own_secret, Err(OwnSecretInMigration)),

@@ -62,6 +62,13 @@ pub enum SettingsError {
          set `kerberos.realm`"
     )]
     RealmsMerged,
+    /// [`Settings::members`] and [`crate::Config::members`] are both set, and differ in their
+    /// voters or in a voter's peer addresses.
+    #[error(
+        "`members` and `config.members` list different voters or addresses, so it is unclear which ensemble \
+         this server belongs to; set only one of them"
+    )]
+    TwoMemberLists,
 }
 
 impl Settings {
@@ -69,13 +76,15 @@ impl Settings {
     /// otherwise. [`crate::Replica::start`] only warns, also of settings that are merely odd.
     ///
     /// # Errors
-    /// For the first setting that lets anybody join the ensemble, or that can cost a client its
-    /// session or its ephemeral znodes.
+    /// For the first setting that lets anybody join the ensemble, leaves its voters in doubt, or can
+    /// cost a client its session or its ephemeral znodes.
     pub fn check(&self) -> Result<(), SettingsError> {
-        let has_peers = !self.members.is_empty() || !self.config.members.is_empty();
+        let has_peers = !self.listed_members().is_empty();
         let is_dangerous = |error: &SettingsError| match error {
             SettingsError::EmptyPeerPassword(_) | SettingsError::NoPeerLogin => has_peers,
-            SettingsError::OwnSecretInMigration | SettingsError::LocalSessionsInMigration => true,
+            SettingsError::OwnSecretInMigration
+            | SettingsError::LocalSessionsInMigration
+            | SettingsError::TwoMemberLists => true,
             // A session id begins with this byte, and so does the owner of a TTL znode.
             SettingsError::IdTooHighForTtls(id) => id.0 & 0xff == 0xff,
             SettingsError::SessionTimeoutsCrossed
@@ -84,6 +93,13 @@ impl Settings {
         };
         let dangerous = self.errors().into_iter().find(is_dangerous);
         dangerous.map_or(Ok(()), Err)
+    }
+
+    fn has_two_member_lists(&self) -> bool {
+        let plain = self.config.voters();
+        let lists = [&self.members, &plain];
+        let [first, second] = lists.map(|list| list.voters().map(|(id, it)| (id, &it.addresses)));
+        lists.iter().all(|list| !list.is_empty()) && first.ne(second)
     }
 
     /// Every rule that is broken, dangerously or not. A config file must break none.
@@ -96,6 +112,7 @@ impl Settings {
         // A smaller value was probably meant as seconds or ticks.
         let too_fast = Duration::from_nanos(1)..Duration::from_millis(100);
         let rules = [
+            (self.has_two_member_lists(), SettingsError::TwoMemberLists),
             (
                 peers.required && peers.login.is_none() && peers.service.is_none(),
                 SettingsError::NoPeerLogin,
