@@ -273,9 +273,8 @@ pub enum Output {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum EvictError {
-    /// The leader does not know the session. A leader of an earlier release says the same of every
-    /// session.
-    #[error("the session does not exist, or the leader's release cannot evict sessions")]
+    /// The leader does not know the session.
+    #[error("the session does not exist")]
     NoSession,
     /// The server has no leader, or lost it. The session may or may not have ended.
     #[error("the server has no leader to confirm the eviction; try again")]

@@ -340,9 +340,7 @@ pub enum HoldFailure {
     #[error("the outcome of a request cannot be determined")]
     UnknownOutcome,
     /// A leader is not known to have logged session moves.
-    #[error(
-        "a leader runs an older version, has vivarium.holdConnections=false, or was replaced too soon to tell"
-    )]
+    #[error("a leader has vivarium.holdConnections=false, or was replaced too soon to tell")]
     UnsupportedLeader,
     /// The server was removed from the ensemble or became read-only, or its disk has stalled.
     #[error("this server no longer accepts writes")]

@@ -300,17 +300,9 @@ fn a_voter_remembers_a_longer_grace_until_the_next_changes() {
 }
 
 #[test]
-fn a_table_is_read_with_and_without_the_grace_that_earlier_releases_omit() {
+fn a_table_keeps_its_grace_on_the_wire() {
     let bytes = postcard::to_allocvec(&silent_for(1, 3 * TICK, 3)).unwrap();
-    let terms = postcard::to_allocvec(&Some(Terms::new(3 * TICK))).unwrap();
-    let earlier = bytes.strip_suffix(&terms[..]).unwrap();
     assert_eq!(inherited_ms(&postcard::from_bytes(&bytes).unwrap()), 9_500);
-    assert_eq!(inherited_ms(&postcard::from_bytes(earlier).unwrap()), 5_500);
-
-    let mut lessor = term(2, 0);
-    lessor.on_table(A, postcard::from_bytes(earlier).unwrap(), |_| false);
-    lessor.on_table(B, silent_for(1, TICK, 0), |_| false);
-    assert_eq!(expiry_ms(&lessor), 8_500, "no grace is added");
 }
 
 #[test]

@@ -65,7 +65,7 @@ impl Roster {
             },
             Some(row) => row.clone(),
             None if leader == Some(id) => Row::new(id, MemberRole::Leader),
-            // A leader of an earlier release sends no table.
+            // The leader has sent no table yet, or does not share its status.
             None if is_stale || self.table.rows.is_empty() => Row::new(id, MemberRole::Unknown),
             None => Row::new(id, MemberRole::Unreachable),
         }

@@ -319,7 +319,10 @@ impl Ensemble {
         let mut settings = Settings::from(server.config.clone());
         settings.peer_auth = server.peer_auth.clone();
         settings.session_secrets = server.session_secrets.clone();
-        settings.members = server.members.clone();
+        if !server.members.is_empty() {
+            settings.config.members.clear();
+            settings.members = server.members.clone();
+        }
         settings.observer_masters = server.has_masters;
         settings.holds_connections = server.holds_connections;
         settings.applies_ahead_of_disk = server.applies_ahead;
@@ -343,7 +346,7 @@ impl Ensemble {
         }
     }
 
-    /// A server closes its connections when it loses its leader, as older versions do, from its
+    /// A server closes its connections when it loses its leader, from its
     /// next start on.
     pub(crate) fn switch_off_holding(&mut self, index: usize) {
         self.servers[index].holds_connections = false;

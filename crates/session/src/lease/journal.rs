@@ -62,7 +62,7 @@ pub enum LeaderStep {
     RoundEnded {
         /// Each report's server and tag.
         reports: Vec<(ServerId, u64)>,
-        terms: Option<Terms>,
+        terms: Terms,
     },
     Expired(Vec<SessionId>),
 }

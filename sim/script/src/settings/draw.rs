@@ -189,7 +189,7 @@ impl Settings {
             read_only: clients::read_only(seed, servers),
             holding: clients::holding(seed),
             holds_first_clients: true,
-            status_sharing: ensemble::status_sharing(seed),
+            status_sharing: u16::MAX,
             has_console: clients::has_console(seed, profile),
             linearizable_reads: clients::linearizable_reads(seed, servers),
             digests: integrity::digests(seed),

@@ -51,17 +51,6 @@ pub(super) fn late_and_initialized(seed: u64, servers: usize) -> (usize, usize) 
     (late_servers, initialized_servers)
 }
 
-/// A bit mask of the servers that share their status with peers. Cleared bits model servers of an
-/// older release.
-pub(super) fn status_sharing(seed: u64) -> u16 {
-    let rng = &mut Substream::Sharing.rng(seed);
-    if rng.percent(20) {
-        u16::try_from(rng.below(1 << 16)).expect("16 bits")
-    } else {
-        u16::MAX
-    }
-}
-
 impl Settings {
     /// Enables fast failover in a minority of runs, since all runs with the default configuration
     /// already have it.

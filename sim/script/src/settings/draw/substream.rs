@@ -34,7 +34,6 @@ pub(super) enum Substream {
     Memory = 43,
     HeldConnections = 48,
     Bursts = 49,
-    Sharing = 70,
     Console = 71,
     Digests = 83,
     Scrubbing = 84,
