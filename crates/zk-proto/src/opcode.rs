@@ -1,6 +1,6 @@
 //! Opcodes.
 //!
-//! Do not add a variant: [`OpCode`] is released and exhaustive, so that would break other programs.
+//! [`OpCode`] may grow in any release. It is exhaustive, so that the compiler finds every match.
 //! `docs/changing-the-server.md` says how to add a request.
 
 /// The type of a request on the wire, or of a transaction in a log.

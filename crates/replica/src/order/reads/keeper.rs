@@ -34,12 +34,13 @@ impl Extensions {
         self.features |= path.starts_with("/vivarium/");
     }
 
-    /// Whether the operation is standard, or belongs to an enabled extension.
+    /// Whether the operation is standard, or belongs to an enabled extension. ClickHouse Keeper's
+    /// opcodes begin at 500, and Vivarium's at 2260.
     pub(crate) fn allows(self, op: OpCode) -> bool {
         match op.code() {
-            500..=507 => self.keeper, // Keeper's opcode range.
-            _ if op == OpCode::GetChildrenPage => self.features,
-            _ => true,
+            ..500 => true,
+            500..2260 => self.keeper,
+            2260.. => self.features,
         }
     }
 

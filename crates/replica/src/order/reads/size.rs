@@ -16,10 +16,6 @@ pub(crate) struct ReplySize<'a> {
 }
 
 impl ReplySize<'_> {
-    #[expect(
-        clippy::wildcard_enum_match_arm,
-        reason = "other replies contain neither data nor children"
-    )]
     pub(crate) fn is_large(&self, request: &Request<'_>) -> bool {
         let bytes = match request {
             Request::GetData { path, .. } => self.data(path),
@@ -31,7 +27,22 @@ impl ReplySize<'_> {
                 self.sum(parts.iter().map(|part| STAT_BYTES + self.part(part)))
             }
             Request::Keeper(read) => self.keeper(read),
-            _ => 0,
+            // These replies contain neither data nor children.
+            Request::Write(_)
+            | Request::Ping
+            | Request::Exists { .. }
+            | Request::GetAcl { .. }
+            | Request::GetAllChildrenNumber { .. }
+            | Request::GetEphemerals { .. }
+            | Request::Sync { .. }
+            | Request::CheckWatches { .. }
+            | Request::RemoveWatches { .. }
+            | Request::AddWatch { .. }
+            | Request::Sasl { .. }
+            | Request::SetWatches(_)
+            | Request::Auth(_)
+            | Request::WhoAmI
+            | Request::Reconfig(_) => 0,
         };
         bytes > self.small_bytes
     }
