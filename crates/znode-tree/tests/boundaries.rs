@@ -104,7 +104,7 @@ fn restoring_the_limits_of_a_quota_recounts_its_usage() {
     server.make("/a/b");
     (0..5).for_each(|_| restoration.look(&server.tree, usize::MAX));
     let (tree, at) = (&mut server.tree, (Zxid(server.next), WallTime(0)));
-    let txn = tree.prepare_restoration(&mut server.pending, at, &restoration.take());
+    let txn = tree.prepare_restoration(&mut server.pending, at, &restoration.take().unwrap());
     tree.apply(
         &zk_types::TxnHeader::new(ME, at.0, at.1),
         &txn.unwrap(),

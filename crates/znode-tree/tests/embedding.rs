@@ -111,7 +111,7 @@ fn a_dry_run_counts_the_steps_that_it_discards() {
         assert!(rounds.next().is_some(), "the restoration never ends");
         real.look(&live, 1);
         dry.look(&live, 1);
-        let taken = real.take();
+        let taken = real.take().unwrap();
         assert_eq!(dry.step_count(), taken.len());
         assert_eq!(dry.bytes(), taken.iter().map(|it| it.bytes()).sum());
         steps += taken.len();

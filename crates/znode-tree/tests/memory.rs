@@ -119,7 +119,7 @@ fn a_restore_needs_room() {
         assert!(rounds.next().is_some(), "the restoration never ends");
         restoration.look(&server.tree, 100);
     }
-    let steps = restoration.take();
+    let steps = restoration.take().unwrap();
     for (room, outcome) in [(196, Err(FULL)), (197, Ok(()))] {
         leave_room(&mut server, room);
         let moment = (Zxid(1), WallTime(1));

@@ -105,7 +105,7 @@ fn steps_of(restoration: &mut Restoration, server: &Server) -> Vec<RestoreStep> 
     }
     let (done, total) = restoration.position();
     assert_eq!(done, total);
-    restoration.take()
+    restoration.take().unwrap()
 }
 
 /// Restores a copy, and returns how many nodes were created, changed and deleted.
@@ -239,7 +239,7 @@ fn steps_come_in_pieces_that_fit_into_a_transaction() {
         assert!(rounds.next().is_some(), "the restoration never ends");
         restoration.look(&server.tree, 100_000);
         assert!(restoration.bytes() < 2 << 20, "{}", restoration.bytes());
-        let steps = restoration.take();
+        let steps = restoration.take().unwrap();
         if !steps.is_empty() {
             apply(&mut server, &steps).unwrap();
         }
@@ -385,7 +385,7 @@ fn restore_subtree_within(
         loader.push(&chunk).unwrap();
     }
     let spool = Arc::new(loader.take_spooled());
-    let mut restoration = Restoration::of(loader.finish_backup(spool).unwrap(), root).unwrap();
+    let mut restoration = Restoration::new(loader.finish_backup(spool).unwrap(), root).unwrap();
     restoration.limit_memory(limit);
     let mut peak = 0;
     let mut rounds = 0..1_000_000;
@@ -396,7 +396,7 @@ fn restore_subtree_within(
             assert_eq!(restoration.step_count(), 0);
             return Err(obstacle.clone());
         }
-        for step in restoration.take() {
+        for step in restoration.take().unwrap() {
             let (zxid, time) = (Zxid(server.tree.last_zxid().0 + 1), WallTime(1));
             let mut pending = Pending::new();
             let txn = server

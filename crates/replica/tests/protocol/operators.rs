@@ -41,7 +41,7 @@ pub(crate) fn restore(
         let replica = ensemble.replicas().nth(index).expect("it runs");
         restoration.look(replica.tree(), 3);
     }
-    let steps = restoration.take();
+    let steps = restoration.take().unwrap();
     ensemble.restore(index, steps)
 }
 
@@ -118,7 +118,7 @@ fn a_rejected_restore_changes_nothing() {
         assert!(rounds.next().is_some(), "the restoration never ends");
         backup.look(&Tree::new(znode_tree::TreeConfig::new([1, 1])), 1);
     }
-    let steps = backup.take();
+    let steps = backup.take().unwrap();
     let before = ensemble.applied();
     // The parent is missing.
     let asked = (ensemble.leader() + 1) % 3;

@@ -117,7 +117,7 @@ async fn prepare(
             .saturating_add(memory.free)
             .saturating_sub(backup.memory_bytes());
         let missing = |_| format!("the backup has no znode {subtree}, or it is ephemeral");
-        let mut restoration = Restoration::of(backup, &subtree).map_err(missing)?;
+        let mut restoration = Restoration::new(backup, &subtree).map_err(missing)?;
         restoration.limit_memory(memory.tree_max.min(beside));
         if let Some(to) = to {
             let reserved = |_| {

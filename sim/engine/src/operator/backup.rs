@@ -128,7 +128,7 @@ impl Operator {
             self.abandon_restore(first.plan, "a second restore replaces it", cx);
         }
         (plan.server, plan.ledger_start) = (server, cx.ensemble.oracles.ledger.entries().len());
-        let Ok(mut restoration) = Restoration::of(spooled(&plan.backup), &plan.subtree) else {
+        let Ok(mut restoration) = Restoration::new(spooled(&plan.backup), &plan.subtree) else {
             return backup_oracle::check_not_restorable(&plan.backup, &plan.subtree);
         };
         if plan.target != plan.subtree {
