@@ -2,7 +2,7 @@
 
 use crate::ports::BindError;
 use std::io;
-use wal_fs::{DataDirectories, DiskError};
+use wal_fs::DiskError;
 
 /// Why a server did not start.
 #[derive(Debug, thiserror::Error)]
@@ -43,11 +43,20 @@ fn explain_system(error: &io::Error) -> String {
 
 /// Why a running server stopped by itself.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum ServerFailure {
-    /// A file operation failed; the next start recovers from what is on the disk. This variant also
-    /// carries [`ServerFailure::asks_for_restart`] and [`ServerFailure::lost_its_runtime`].
-    #[error("{}", Interruption::of(.0).map_or_else(|| .0.to_string(), |it| it.to_string()))]
+    /// A file operation failed; the next start recovers from what is on the disk.
+    #[error("{0}")]
     Disk(#[from] DiskError),
+    /// The server's files were not whole at the start, and have changed since. See
+    /// [`ServerFailure::asks_for_restart`].
+    #[error(
+        "the server's files were not whole at the start, and have changed since; start it again"
+    )]
+    FilesChanged,
+    /// The server ended only because its async runtime shut down.
+    #[error("the server stopped because its runtime shut down; acknowledged writes are safe")]
+    RuntimeGone,
     /// The server panicked. The panic message has already been printed.
     #[error(
         "the server stopped because of a bug, to keep its data safe: start it again, and report \
@@ -60,24 +69,7 @@ impl ServerFailure {
     /// Whether the server should be started again at once: its files were not whole, and have
     /// changed. Open the directories again for that, because a volume may have been mounted.
     pub fn asks_for_restart(&self) -> bool {
-        self.is(Interruption::FilesChanged)
-    }
-
-    /// Whether the server ended only because its async runtime shut down.
-    pub fn lost_its_runtime(&self) -> bool {
-        self.is(Interruption::RuntimeGone)
-    }
-
-    fn is(&self, why: Interruption) -> bool {
-        matches!(self, ServerFailure::Disk(error) if Interruption::of(error) == Some(why))
-    }
-
-    pub(crate) fn interrupted(why: Interruption) -> ServerFailure {
-        ServerFailure::Disk(DiskError {
-            action: "keep using",
-            path: DataDirectories::SUBDIRECTORY.into(),
-            source: io::Error::other(why),
-        })
+        matches!(self, ServerFailure::FilesChanged)
     }
 
     pub(crate) fn unreadable(snapshot: String) -> ServerFailure {
@@ -92,13 +84,15 @@ impl ServerFailure {
 /// A clone has the kind and the text of the system's error.
 impl Clone for ServerFailure {
     fn clone(&self) -> ServerFailure {
-        let ServerFailure::Disk(error) = self else {
-            return ServerFailure::Panicked;
+        let error = match self {
+            ServerFailure::Disk(error) => error,
+            ServerFailure::FilesChanged => return ServerFailure::FilesChanged,
+            ServerFailure::RuntimeGone => return ServerFailure::RuntimeGone,
+            ServerFailure::Panicked => return ServerFailure::Panicked,
         };
-        let source = match (Interruption::of(error), error.source.raw_os_error()) {
-            (Some(why), _) => io::Error::other(why),
-            (None, Some(code)) => io::Error::from_raw_os_error(code),
-            (None, None) => io::Error::new(error.source.kind(), error.source.to_string()),
+        let source = match error.source.raw_os_error() {
+            Some(code) => io::Error::from_raw_os_error(code),
+            None => io::Error::new(error.source.kind(), error.source.to_string()),
         };
         let (action, path) = (error.action, error.path.clone());
         ServerFailure::Disk(DiskError {
@@ -106,22 +100,5 @@ impl Clone for ServerFailure {
             path,
             source,
         })
-    }
-}
-
-/// The ends that have no variant, because programs match [`ServerFailure`] exhaustively.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Interruption {
-    #[error(
-        "the server's files were not whole at the start, and have changed since; start it again"
-    )]
-    FilesChanged,
-    #[error("the server stopped because its runtime shut down; acknowledged writes are safe")]
-    RuntimeGone,
-}
-
-impl Interruption {
-    fn of(error: &DiskError) -> Option<Interruption> {
-        error.source.get_ref()?.downcast_ref().copied()
     }
 }

@@ -117,13 +117,13 @@ impl ServeError {
             }
             ServeError::Refound(_)
             | ServeError::Spawn(SpawnError::Recovery(_) | SpawnError::Damaged { .. })
-            | ServeError::Failure(ServerFailure::Disk(_)) => 10,
+            | ServeError::Failure(ServerFailure::Disk(_) | ServerFailure::FilesChanged) => 10,
             ServeError::Spawn(SpawnError::Bind(BindError {
                 which: Listener::Peer(PeerPort::Election),
                 ..
             })) => 14,
             ServeError::Spawn(SpawnError::Bind(_) | SpawnError::System(_))
-            | ServeError::Failure(ServerFailure::Panicked)
+            | ServeError::Failure(_)
             | ServeError::UnknownName { .. }
             | ServeError::System(_) => 1,
         }

@@ -2,7 +2,7 @@
 
 use super::ServerLoop;
 use crate::event::ServerEvent;
-use crate::failure::{Interruption, ServerFailure};
+use crate::failure::ServerFailure;
 use crate::io::Io;
 use crate::reporter::Reporter;
 use replica::Notice;
@@ -50,7 +50,7 @@ impl<I: Io> Drop for Running<I> {
         let outcome = match self.outcome.take() {
             _ if thread::panicking() => Err(ServerFailure::Panicked),
             Some(outcome) => outcome,
-            None => Err(ServerFailure::interrupted(Interruption::RuntimeGone)),
+            None => Err(ServerFailure::RuntimeGone),
         };
         server.hang_up();
         // The sink goes last, because an owner may learn of the end from a channel that it holds.

@@ -42,7 +42,7 @@ pub(super) async fn a_server_that_panics_ends_in_order(shell: Shell) {
 
 pub(super) async fn a_server_that_loses_its_runtime_ends_in_order(shell: Shell) {
     let outcome = ends_in_order(shell, Owner::DropsRuntime, |_, _| {}).await;
-    assert!(outcome.err().is_none_or(|it| it.lost_its_runtime()));
+    assert!(matches!(outcome, Ok(()) | Err(ServerFailure::RuntimeGone)));
 }
 
 pub(super) async fn a_sink_that_keeps_panicking_ends_only_its_server(shell: Shell) {
