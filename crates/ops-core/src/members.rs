@@ -246,7 +246,7 @@ impl Members {
                     format!("server {other} answers at its client address; correct that address");
                 self.await_catch_up(now, id, &reason)?;
             }
-            // Apache and early releases do not state their ids.
+            // Apache does not state its id.
             (State::Identifying(_, change), _) => self.reconfigure(change),
             (State::Listing(_) | State::Pausing(_) | State::Finished, _) => {
                 unreachable!("an answer without a request")

@@ -124,12 +124,11 @@ impl<'a> Fields<'a> {
 pub struct NewServer {
     /// Its migration stage.
     pub stage: Stage,
-    /// The settings that the old ensemble's data needs, and that it lacks. Servers up to 0.1.7
-    /// report none.
+    /// The settings that the old ensemble's data needs, and that it lacks.
     pub lacks: Settings,
-    /// A voter that it cannot reach. Servers up to 0.1.8 report none.
+    /// A voter that it cannot reach.
     pub unreached: Option<Unreached>,
-    /// `None` for older releases, which report only the phrase.
+    /// `None` if it states nothing about a migration.
     pub(super) id: Option<u64>,
     pub(super) has_leader: bool,
 }
@@ -160,7 +159,7 @@ impl NewServer {
         let fields = srvr.line(FIELDS_LABEL).map(Fields);
         let stage = match (fields, srvr.line(phrases::LABEL)) {
             (Some(fields), _) => Stage::from_fields(fields).ok_or(fields.0),
-            (None, Some(phrase)) => Stage::from_phrase(phrase).ok_or(phrase),
+            (None, Some(phrase)) => Err(phrase),
             (None, None) => Ok(Stage::Unknown),
         };
         let unknown = |state| {

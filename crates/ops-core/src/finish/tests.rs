@@ -23,7 +23,7 @@ const LATE: Stage = Stage::Late {
     servers: 2,
 };
 
-/// Each stage with its phrase and its fields. Released binaries parse both, so neither may change.
+/// Each stage with its phrase and its fields. Commands of other versions read them too.
 const REPORTS: [(Stage, &str, &str); 7] = [
     (Stage::Disconnected, "apart", "stage=disconnected"),
     (
@@ -59,7 +59,7 @@ fn stage_of(lines: &str) -> Result<Stage, String> {
 }
 
 #[test]
-fn a_server_reports_the_released_phrase_and_the_fields() {
+fn a_server_reports_the_phrase_and_the_fields() {
     for (stage, phrase, fields) in REPORTS {
         let expected = format!("Migration: {phrase}\nMigration state: id=4 {fields}\n");
         assert_eq!(stage.srvr_lines(ServerId(4)), expected);
@@ -67,19 +67,17 @@ fn a_server_reports_the_released_phrase_and_the_fields() {
 }
 
 #[test]
-fn the_fields_decide_and_the_phrase_is_read_only_without_them() {
+fn the_fields_decide_and_the_phrase_is_not_read() {
     for (stage, phrase, fields) in REPORTS {
         let lines = format!("Migration: reworded\nMigration state: {fields} later=1\n");
         assert_eq!(stage_of(&lines), Ok(stage));
-        assert_eq!(stage_of(&format!("Migration: {phrase}\n")), Ok(stage));
+        assert!(stage_of(&format!("Migration: {phrase}\n")).is_err());
     }
 }
 
 #[test]
 fn an_unknown_or_truncated_state_is_never_taken_for_a_good_one() {
     for lines in [
-        "Migration: following to 0x5, one of 2 new servers, and its data has diverged\n",
-        "Migration: done\n",
         "Migration cannot reach: 3 otherwise\n",
         "Migration state: stage=paused\n",
         "Migration state: stage=following zxid=0x5 servers=2\n",
@@ -424,7 +422,8 @@ fn a_missing_setting_is_named_once_before_the_cutover_and_lost_writes_after_it()
     assert!(setting.starts_with("n2 ") && setting.contains("enforceQuota=true"));
     assert!(lost.contains("not migrated: 12"), "{lost}");
 
-    let srvr = "Migration: apart\nMigration needs: later enforceQuota\nMode: looking\n";
+    let srvr =
+        "Migration state: stage=disconnected\nMigration needs: later enforceQuota\nMode: looking\n";
     assert_eq!(NewServer::parse(srvr).unwrap().lacks, servers.lacks);
 }
 

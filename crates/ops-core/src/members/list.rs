@@ -1,5 +1,5 @@
 //! `members list`: asks one of the named servers about the whole ensemble, and then each member
-//! that it could not describe. Servers of earlier releases know only themselves.
+//! that it could not describe. Apache servers describe only themselves.
 
 use super::status::Status;
 use super::{Input, Output};
@@ -198,7 +198,7 @@ pub fn table(rows: &[ListedMember]) -> String {
             (None, _) => String::new(),
         };
         let (id, role) = (row.id.to_string(), row.role.to_string());
-        // The server may well answer, and be refused. The JSON keeps its released name.
+        // The server may well answer, and be refused. The JSON keeps the role's name.
         let is_disconnected = row.mode == MemberRole::Unreachable.name();
         let mode = if is_disconnected {
             "disconnected"

@@ -31,10 +31,7 @@ const TOO_MANY: &str = "the ensemble rejected the new members: there are too man
 const EXPLANATIONS: [(ErrorCode, Result<&str, &str>); 6] = [
     (
         ErrorCode::Unimplemented,
-        Err(
-            "the leader does not accept reconfigurations: finish the migration from Apache or the \
-             upgrade first",
-        ),
+        Err("the leader does not accept reconfigurations: finish the migration from Apache first"),
     ),
     (
         ErrorCode::ReconfigDisabled,

@@ -36,7 +36,7 @@ fn a_member_without_a_client_port_is_not_listed_as_down() {
     let mut members = started(&Command::List);
     let view = answer(&mut members, "server.1=a:1:2\nserver.2=b:1:2;3");
     assert_eq!(view, Some(Output::AskEnsemble("a:3".to_owned())));
-    // A server of an earlier release closes the connection.
+    // Apache closes the connection.
     let status = feed(&mut members, 0, failed());
     assert_eq!(status, Some(Output::AskStatus("b:3".to_owned())));
     let table = "SERVER  ROLE         MODE        BEHIND   ADDRESS\n\

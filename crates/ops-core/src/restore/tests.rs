@@ -102,7 +102,7 @@ fn a_dry_run_counts_and_submits_nothing() {
 }
 
 #[test]
-fn a_leader_that_cannot_skip_epochs_still_restores() {
+fn a_restore_fails_if_the_leader_refuses_to_skip_epochs() {
     let mut backup = empty();
     backup.advance(Zxid(7));
     let restoration = Restoration::new(backup, "/").unwrap();
@@ -113,7 +113,7 @@ fn a_leader_that_cannot_skip_epochs_still_restores() {
     let rejected = Input::Rejected(ErrorCode::MarshallingError);
     assert!(matches!(
         feed(&mut restore, rejected),
-        Output::Finished(Ok(_))
+        Output::Finished(Err(_))
     ));
 }
 

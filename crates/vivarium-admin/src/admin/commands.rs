@@ -41,7 +41,7 @@ pub(super) const ALL: [Command; 29] = [
     named("monitor", &["mntr"]),
     named("observer_connection_stat_reset", &["orst"]),
     named("observers", &["obsr"]),
-    // Older servers ignore unknown parameters, such as `dry_run`, but refuse the name `restore2`.
+    // Apache ignores unknown parameters, such as `dry_run`, but refuses the name `restore2`.
     named("restore", &["rest", "restore2"]),
     named("ruok", &[]),
     named("server_stats", &["srvr"]),

@@ -167,7 +167,7 @@ async fn a_stream_that_ends_early_closes_the_connection() {
 }
 
 #[tokio::test]
-async fn header_names_keep_their_released_spelling() {
+async fn header_names_keep_their_spelling() {
     let response = exchange("GET /lowercase HTTP/1.0\r\n\r\n").await;
     for header in [
         "\nlast_zxid: 0x1\r",

@@ -240,7 +240,7 @@ impl Operator {
                 // like a way forward.
                 options.new.retain(is_running);
             } else {
-                arguments::add_mistake(&mut options, self.setup, &mut self.rng);
+                arguments::add_mistake(&mut options, &mut self.rng);
             }
             for (chance, event) in [
                 (20, OperatorEvent::Interrupt(self.started)),
@@ -258,7 +258,7 @@ impl Operator {
             names.any(|name| arguments::resolve(name, apache) == server)
         };
         let names_all = (0..cx.ensemble.hosts.len()).all(is_named);
-        let mut command = Command::new(self.started, options, self.setup, cx.env.queue.now());
+        let mut command = Command::new(self.started, options, cx.env.queue.now());
         command.names_all_new_servers = names_all;
         self.commands.insert(self.started, command);
         self.advance(self.started, apache, cx)

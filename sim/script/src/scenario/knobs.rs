@@ -72,9 +72,7 @@ fn example(knob: &str) -> String {
         "watch_batch" => "2",
         "crowd" => r#"{"turn_work":256,"turn_time":2000}"#,
         "degraded" => r#"{"clients":[{"server":1,"timeout":4000000}]}"#,
-        "migration" => {
-            r#"{"release":"V3_9","observers":0,"allows_all_words":true,"aborts":false,"phrases_only":false}"#
-        }
+        "migration" => r#"{"release":"V3_9","observers":0,"allows_all_words":true,"aborts":false}"#,
         _ => return by_name(&Settings::default())[knob].to_string(),
     };
     example.to_owned()

@@ -10,7 +10,8 @@ pub const VOTERS: usize = 3;
 
 const QUORUM_PORT: u16 = 2888;
 
-/// The old ensemble, and what the operator intends.
+/// The old ensemble, and what the operator intends. Unknown fields are ignored: scenario files may
+/// have `phrases_only`, which does nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Setup {
     pub release: Release,
@@ -22,9 +23,6 @@ pub struct Setup {
     pub down: Option<usize>,
     /// Whether the operator aborts the first attempt by stopping the new servers.
     pub aborts: bool,
-    /// Whether the new servers' status output lacks the `Migration state` line, as in earlier
-    /// releases.
-    pub phrases_only: bool,
     /// Whether the new ensemble is tried out first: its servers get `migrate.from` only once it has
     /// had a leader. They then keep their own data, and nothing is ever migrated.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

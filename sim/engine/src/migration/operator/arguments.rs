@@ -25,7 +25,7 @@ pub(super) fn correct(setup: Setup, servers: usize, rng: &mut Rng) -> Options {
 }
 
 /// Makes a mistake in about every other command line.
-pub(super) fn add_mistake(options: &mut Options, setup: Setup, rng: &mut Rng) {
+pub(super) fn add_mistake(options: &mut Options, rng: &mut Rng) {
     let Options { new, old, down, .. } = options;
     let (one_new, one_old) = (rng.index(new.len()), rng.index(old.len()));
     let alias_of_next =
@@ -37,8 +37,7 @@ pub(super) fn add_mistake(options: &mut Options, setup: Setup, rng: &mut Rng) {
         6 => old.clear(),
         7 => down.clear(),
         8..11 => drop(new.remove(one_new)),
-        // Without the `Migration state` line in the responses, the command cannot detect an alias.
-        11 if !setup.phrases_only => new[one_new] = alias_of_next(new, one_new),
+        11 => new[one_new] = alias_of_next(new, one_new),
         12 => new[one_new].clone_from(&old[one_old]),
         _ => {}
     }

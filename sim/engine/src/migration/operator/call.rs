@@ -110,14 +110,11 @@ impl Call {
         }
     }
 
-    /// Converts the result into an input for the command. `phrases_only` drops the lines
-    /// that follow `Migration:`.
-    pub(super) fn into_input(self, phrases_only: bool) -> Input {
+    /// Converts the result into an input for the command.
+    pub(super) fn into_input(self) -> Input {
         let no_session = || "the server granted no session".to_owned();
         if let Output::Ask { server, .. } = self.request {
-            let text = String::from_utf8_lossy(&self.received);
-            let is_sent = |line: &&str| !(phrases_only && line.starts_with("Migration "));
-            let text: String = text.split_inclusive('\n').filter(is_sent).collect();
+            let text = String::from_utf8_lossy(&self.received).into_owned();
             let response = Some(text).filter(|text| !text.is_empty());
             return Input::Response((server, response.ok_or_else(|| "no response".to_owned())));
         }

@@ -13,7 +13,7 @@ use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::bound::Bound;
 use sim_script::names::client_name;
-use sim_script::settings::migration::{Setup, host};
+use sim_script::settings::migration::host;
 use zk_types::Instant;
 
 #[derive(Clone)]
@@ -21,8 +21,6 @@ pub(super) struct Command {
     number: u64,
     machine: Finish,
     started: Micros,
-    /// Whether the servers' responses lack the `Migration state` line.
-    phrases_only: bool,
     calls: SortedMap<ConnNumber, Call>,
     wakes_at: Option<Micros>,
     pub(super) has_requested_cutover: bool,
@@ -30,12 +28,11 @@ pub(super) struct Command {
 }
 
 impl Command {
-    pub(super) fn new(number: u64, options: Options, setup: Setup, now: Micros) -> Command {
+    pub(super) fn new(number: u64, options: Options, now: Micros) -> Command {
         Command {
             number,
             machine: Finish::new(Instant::from_micros(now), options),
             started: now,
-            phrases_only: setup.phrases_only,
             calls: SortedMap::new(),
             wakes_at: None,
             has_requested_cutover: false,
@@ -76,7 +73,7 @@ impl Command {
         self.calls = open;
         for (conn, call) in ended {
             cx.env.net.close(conn, Side::Dialler);
-            let input = call.into_input(self.phrases_only);
+            let input = call.into_input();
             self.machine.handle(Instant::from_micros(now), input);
         }
         self.machine

@@ -28,12 +28,11 @@ pub(super) fn settings(seed: u64) -> Settings {
         allows_all_words: is_3_4 || rng.percent(50),
         down: (!is_fault_free && rng.percent(15)).then(|| rng.index(VOTERS + observers)),
         aborts: !is_fault_free && rng.percent(25) && !has_served,
-        phrases_only: rng.percent(20),
         has_served,
         firewall: None,
     };
     // Faults could open the firewall, or keep a server from completing an attempt to cross it.
-    if is_fault_free && !setup.phrases_only && lite.servers - lite.observers > 1 {
+    if is_fault_free && lite.servers - lite.observers > 1 {
         let ports = [None, Some(Port::Election), Some(Port::Quorum)];
         setup.firewall = Rng::new(seed, Stream::Migration, 4).pick(&ports);
     }

@@ -46,7 +46,7 @@ export function serverCard(member, isThisServer) {
     { class: `card server ${tone}`, 'data-key': `server ${id}`, 'aria-label': `Server ${id}` },
     h('header', {}, h('div', {}, h('h2', {}, `Server ${id}`), h('small', {}, subtitle)), badge(roleText(role), tone)),
     ...(status ? [...SERIES.map((series) => figure(series, member)), ...meters(status)] : []),
-    !status && placeholder('alert', SILENCE[role] ?? 'No figures yet. Servers of older releases send none.'),
+    !status && placeholder('alert', SILENCE[role] ?? 'No figures yet.'),
     facts('details', [
       ['Connections', status && count(status.connections)],
       ['Outstanding', status && count(status.outstanding)],
