@@ -51,11 +51,6 @@ pub struct InspectArguments {
     /// A transaction log, a snapshot, or a stopped Vivarium server's dataDir
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-}
-
-/// More arguments of `inspect`.
-#[derive(Debug, Default, Args)]
-pub struct InspectOptions {
     /// Show only this znode and its descendants, and end each transaction with the previous zxid
     #[arg(long, value_name = "SUBTREE", value_parser = |text: &str| ZnodePath::parse(text).map_err(|why| why.to_string()))]
     pub(crate) path: Option<ZnodePath>,

@@ -4,7 +4,7 @@ mod printer;
 mod unused;
 
 use super::compressed::decompress;
-use crate::arguments::{InspectArguments, InspectOptions};
+use crate::arguments::InspectArguments;
 use crate::past::replay_log;
 use apache_files::{LogReader, read_snapshot};
 use printer::Printer;
@@ -42,18 +42,14 @@ pub enum InspectError {
 ///
 /// # Errors
 /// When the file cannot be read to its end; what comes before the damage is printed.
-pub fn run_inspect(
-    arguments: &InspectArguments,
-    options: &InspectOptions,
-    log: Log,
-) -> Result<(), InspectError> {
+pub fn run_inspect(arguments: &InspectArguments, log: Log) -> Result<(), InspectError> {
     let path = &arguments.file;
     let mut out = BufWriter::new(io::stdout().lock());
     let printer = &mut Printer {
         out: &mut out,
-        subtree: options.path.as_ref().map(ZnodePath::as_str),
-        json: options.json,
-        shows_data: options.data,
+        subtree: arguments.path.as_ref().map(ZnodePath::as_str),
+        json: arguments.json,
+        shows_data: arguments.data,
     };
     let printed = if path.is_dir() {
         let mut count = Ok(0_u64);
@@ -65,7 +61,7 @@ pub fn run_inspect(
         // The earliest moment, so that no record is applied.
         let past = replay_log(
             path,
-            options.log_dir.as_deref(),
+            arguments.log_dir.as_deref(),
             Moment::Zxid(Zxid::ZERO),
             print,
             log,

@@ -1,33 +1,29 @@
 //! Requests to the admin port, as the super user.
 
-use crate::arguments::AdminArguments;
+use crate::arguments::{AdminArguments, SUPER_USER};
 use crate::error::{BackupError, no_answer};
 use serde_json::Value;
 use std::io::Read;
 use std::time::Duration;
 use tls::Connector;
 use vivarium_admin::client::{self, Reply};
-use vivarium_shell::{SessionOptions, TlsFlags};
+use vivarium_shell::SessionOptions;
 use zoo_cfg::read_password;
-
-/// A server writes or restores a whole snapshot before it responds.
-const DEFAULT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Sends an admin command, which may have a query. Returns the response if its status is 200.
 pub(crate) fn request(
     admin: &AdminArguments,
-    options: &SessionOptions,
     command: &str,
     body: Option<&mut dyn Read>,
 ) -> Result<Reply, BackupError> {
     let authorization = format!(
         "digest {}",
-        login(admin, options).map_err(BackupError::Password)?
+        login(&admin.session).map_err(BackupError::Password)?
     );
     let (server, url) = split_server(&admin.server);
     let target = format!("{url}/{command}");
-    let tls = connector(admin, options).map_err(BackupError::Tls)?;
-    let timeout = options.admin_timeout.unwrap_or(DEFAULT_TIMEOUT);
+    let tls = connector(admin).map_err(BackupError::Tls)?;
+    let timeout = Duration::from_secs(admin.timeout);
     let answer = client::request(
         &server,
         tls.as_ref(),
@@ -49,17 +45,18 @@ pub(crate) fn request(
 
 /// The super user's `NAME:PASSWORD`. The password is empty if the user authenticates with a
 /// certificate.
-fn login(admin: &AdminArguments, options: &SessionOptions) -> Result<String, String> {
-    if let Some(file) = &admin.password_file {
-        return Ok(format!("{}:{}", admin.user, read_password(file)?));
+fn login(options: &SessionOptions) -> Result<String, String> {
+    let name = options.user.as_deref().unwrap_or(SUPER_USER);
+    if let Some(file) = &options.password_file {
+        return Ok(format!("{name}:{}", read_password(file)?));
     }
     if options.jaas.is_some()
         && let Some((user, password)) = options.user_and_password()?
     {
         return Ok(format!("{user}:{password}"));
     }
-    match &options.credentials(&[])?[..] {
-        [] => Ok(format!("{}:", admin.user)),
+    match &options.credentials()?[..] {
+        [] => Ok(format!("{name}:")),
         [auth] if auth.starts_with("digest:") => Ok(auth["digest:".len()..].to_owned()),
         _ => Err(
             "the admin port accepts only one credential, of the form digest:USER:PASSWORD"
@@ -69,15 +66,10 @@ fn login(admin: &AdminArguments, options: &SessionOptions) -> Result<String, Str
 }
 
 /// The certificates for HTTPS; `None` for plain text.
-fn connector(
-    admin: &AdminArguments,
-    options: &SessionOptions,
-) -> Result<Option<Connector>, String> {
-    let mut flags = TlsFlags::default();
-    flags.on = admin.tls || admin.server.starts_with("https://");
-    flags.cert.clone_from(&admin.cert);
-    flags.key.clone_from(&admin.key);
-    flags.ca.clone_from(&admin.ca);
+fn connector(admin: &AdminArguments) -> Result<Option<Connector>, String> {
+    let options = &admin.session;
+    let mut flags = options.tls.clone();
+    flags.on |= admin.server.starts_with("https://");
     // `CLIENT_JVMFLAGS` alone describes the client port, which may have TLS although the admin port
     // has none.
     let options = match options.client_configuration {
@@ -108,7 +100,7 @@ fn check_status(server: &str, mut answer: Reply) -> Result<Reply, BackupError> {
             let is_one_line = |text: &&str| text.lines().count() == 1;
             let why = reason["error"].as_str().or(Some(text.trim()).filter(is_one_line));
             let why = why.map(|why| match why {
-                "this port requires HTTPS" | "this port takes HTTPS alone" => {
+                "this port requires HTTPS" => {
                     "this port requires HTTPS; pass --ca FILE or --tls".to_owned()
                 }
                 _ => why.to_owned(),

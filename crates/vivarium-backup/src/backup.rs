@@ -2,7 +2,7 @@
 //! server's files as of a given zxid or time (a [`Moment`]).
 
 use crate::admin_port::{request, split_server};
-use crate::arguments::{BackupArguments, BackupOptions};
+use crate::arguments::BackupArguments;
 use crate::error::{BackupError, file_error};
 use crate::moment;
 use crate::output::{Progress, print};
@@ -14,7 +14,6 @@ use std::io::{self, Read, Write};
 use std::path::Path;
 use vivarium_admin::client::Reply;
 use vivarium_log::Log;
-use vivarium_shell::SessionOptions;
 use wal::{SnapshotReader, Unread};
 use zk_types::SnapshotId;
 
@@ -24,16 +23,11 @@ use zk_types::SnapshotId;
 /// # Errors
 /// If the server refuses, the snapshot does not arrive whole, or the directory does not have the
 /// requested moment.
-pub fn run_backup(
-    arguments: &BackupArguments,
-    options: &BackupOptions,
-    session: &SessionOptions,
-    log: Log,
-) -> Result<(), BackupError> {
+pub fn run_backup(arguments: &BackupArguments, log: Log) -> Result<(), BackupError> {
     let path = &arguments.file;
     check_name(path)?;
-    let (id, committed) = if let Some(data_dir) = &options.from {
-        let past = replay(data_dir, options, log)?;
+    let (id, committed) = if let Some(data_dir) = &arguments.from {
+        let past = replay(data_dir, arguments, log)?;
         let id = save(path, log, |to, path| {
             let (mut progress, mut written) = (Progress::start("writing", log), 0);
             past.state.write_snapshot(&mut |part| {
@@ -46,7 +40,7 @@ pub fn run_backup(
     } else {
         let (server, _) = split_server(&arguments.admin.server);
         let waiting = Progress::start("waiting for the server's snapshot", log);
-        let mut answer = request(&arguments.admin, session, "snapshot", None)?;
+        let mut answer = request(&arguments.admin, "snapshot", None)?;
         drop(waiting);
         let id = save(path, log, |to, path| {
             receive(&server, &mut answer, to, path, log)
@@ -59,7 +53,7 @@ pub fn run_backup(
         id.zxid,
         path.display()
     ));
-    if !session.json || path == Path::new("-") {
+    if !arguments.admin.session.json || path == Path::new("-") {
         return Ok(());
     }
     let (zxid, committed) = (id.zxid.to_string(), committed.to_string());
@@ -67,15 +61,19 @@ pub fn run_backup(
 }
 
 /// The state of a stopped server at the requested moment.
-fn replay(data_dir: &Path, options: &BackupOptions, log: Log) -> Result<PastState, BackupError> {
-    let moment = options.until_zxid.map(Moment::Zxid);
+fn replay(
+    data_dir: &Path,
+    arguments: &BackupArguments,
+    log: Log,
+) -> Result<PastState, BackupError> {
+    let moment = arguments.until_zxid.map(Moment::Zxid);
     let moment = moment
-        .or(options.until.map(Moment::Time))
+        .or(arguments.until.map(Moment::Time))
         .unwrap_or(Moment::Latest);
     log.info(format_args!("reading {}", data_dir.display()));
     let past = replay_log(
         data_dir,
-        options.log_dir.as_deref(),
+        arguments.log_dir.as_deref(),
         moment,
         &mut |_| {},
         log,
@@ -86,12 +84,12 @@ fn replay(data_dir: &Path, options: &BackupOptions, log: Log) -> Result<PastStat
         available: moment::available(&ranges),
     })?;
     let (last, committed) = (past.state.tree.last_zxid(), past.committed);
-    if let Some(wanted) = options.until_zxid.filter(|wanted| *wanted != last) {
+    if let Some(wanted) = arguments.until_zxid.filter(|wanted| *wanted != last) {
         log.warn(format_args!(
             "this server's history has no zxid {wanted}; the backup ends at the one before, {last}"
         ));
     }
-    if options.until.is_some() {
+    if arguments.until.is_some() {
         log.info(format_args!(
             "at {}, the last zxid was {last}",
             moment::describe(moment)
@@ -104,7 +102,7 @@ fn replay(data_dir: &Path, options: &BackupOptions, log: Log) -> Result<PastStat
         ));
     }
     if committed < last {
-        let instead = options.until.map_or("", |_| " instead of --until");
+        let instead = arguments.until.map_or("", |_| " instead of --until");
         log.warn(format_args!(
             "the backup includes records after zxid {committed} that this server's log does not show to be committed, \
              and that an election may have discarded; to leave them out, pass --until-zxid {committed}{instead}"

@@ -89,15 +89,6 @@ pub enum BackupError {
         /// A description of the available range.
         available: String,
     },
-    /// The server is too old for `--dry-run` and `--to`.
-    #[error(
-        "{server} runs an older version without --dry-run and --to, so nothing was changed; upgrade it, or name \
-         an upgraded server with -s"
-    )]
-    OldServer {
-        /// The address.
-        server: String,
-    },
     /// The user did not confirm the restore.
     #[error("the restore was cancelled, and nothing was changed")]
     Cancelled,

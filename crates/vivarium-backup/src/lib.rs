@@ -17,9 +17,7 @@ mod output;
 mod restore;
 mod save;
 
-pub use arguments::{
-    AdminArguments, BackupArguments, BackupOptions, RestoreArguments, RestoreOptions,
-};
+pub use arguments::{AdminArguments, BackupArguments, RestoreArguments};
 pub use backup::run_backup;
 pub use error::BackupError;
 pub use restore::run_restore;

@@ -1,7 +1,7 @@
 //! `vivarium restore`: uploads a backup, and follows the server's progress.
 
 use crate::admin_port::{request, split_server};
-use crate::arguments::{RestoreArguments, RestoreOptions};
+use crate::arguments::RestoreArguments;
 use crate::error::{BackupError, file_error, no_answer};
 use crate::output::{Progress, print};
 use apache_convert::{NO_BACKUP, is_vivarium_backup, may_be_backup};
@@ -11,22 +11,14 @@ use std::io::{self, BufReader, IsTerminal, Read, Write};
 use std::path::Path;
 use vivarium_admin::client::Reply;
 use vivarium_log::Log;
-use vivarium_shell::SessionOptions;
 
 /// Restores a backup into a running ensemble.
 ///
 /// # Errors
 /// When the server refuses the backup; nothing was changed then, unless the error says so.
-pub fn run_restore(
-    arguments: &RestoreArguments,
-    options: &RestoreOptions,
-    session: &SessionOptions,
-    log: Log,
-) -> Result<(), BackupError> {
+pub fn run_restore(arguments: &RestoreArguments, log: Log) -> Result<(), BackupError> {
     let command = Command {
         arguments,
-        options,
-        session,
         log,
         server: split_server(&arguments.admin.server).0,
     };
@@ -34,12 +26,12 @@ pub fn run_restore(
     let is_interactive = io::stdin().is_terminal() && io::stderr().is_terminal();
     let result = if path == Path::new("-") {
         let mut backup = check_beginning(io::stdin().lock(), path, log)?;
-        command.send(&mut backup, None, options.dry_run)?
+        command.send(&mut backup, None, arguments.dry_run)?
     } else {
         let file = File::open(path).map_err(file_error("read", path))?;
         let length = file.metadata().ok().map(|metadata| metadata.len());
         let mut file = check_beginning(file, path, log)?;
-        if is_interactive && !options.yes && !options.dry_run {
+        if is_interactive && !arguments.yes && !arguments.dry_run {
             // The file may be a pipe, and both uploads must have the same contents.
             let mut backup = Vec::new();
             let read = file.read_to_end(&mut backup);
@@ -47,26 +39,22 @@ pub fn run_restore(
             command.confirm(&backup)?;
             command.send(&mut &backup[..], Some(backup.len() as u64), false)?
         } else {
-            command.send(&mut file, length, options.dry_run)?
+            command.send(&mut file, length, arguments.dry_run)?
         }
     };
-    if !options.dry_run {
-        // Older servers do not count znodes.
-        let counts = result.get("created").map(|_| counts(&result, "were"));
-        let counts = counts
-            .map(|counts| format!(": {counts}"))
-            .unwrap_or_default();
+    if !arguments.dry_run {
+        let counts = counts(&result, "were");
         log.info(format_args!(
-            "{} changes in {} transactions{counts}",
+            "{} changes in {} transactions: {counts}",
             result["changes"], result["transactions"]
         ));
     }
-    if session.json {
+    if arguments.admin.session.json {
         let names = ["changes", "transactions", "created", "changed", "deleted"];
         let mut shown = Value::from_iter(names.map(|name| (name, result[name].clone())));
-        shown["dry_run"] = json!(options.dry_run);
+        shown["dry_run"] = json!(arguments.dry_run);
         print(shown)?;
-    } else if options.dry_run {
+    } else if arguments.dry_run {
         print(counts(&result, "would be"))?;
     }
     Ok(())
@@ -108,8 +96,6 @@ fn counts(result: &Value, verb: &str) -> String {
 
 struct Command<'c> {
     arguments: &'c RestoreArguments,
-    options: &'c RestoreOptions,
-    session: &'c SessionOptions,
     log: Log,
     server: String,
 }
@@ -118,16 +104,11 @@ impl Command<'_> {
     /// Asks the user, unless a dry run shows that nothing would be deleted.
     fn confirm(&self, mut backup: &[u8]) -> Result<(), BackupError> {
         let length = Some(backup.len() as u64);
-        let effect = match self.send(&mut backup, length, true) {
-            Ok(result) if result["deleted"] == 0 => return Ok(()),
-            Ok(result) => counts(&result, "will be"),
-            Err(BackupError::OldServer { server }) if self.options.to.is_none() => {
-                format!(
-                    "Znodes that are not in the backup will be deleted; {server} runs an older version that cannot count them"
-                )
-            }
-            Err(error) => return Err(error),
-        };
+        let result = self.send(&mut backup, length, true)?;
+        if result["deleted"] == 0 {
+            return Ok(());
+        }
+        let effect = counts(&result, "will be");
         let mut answer = String::new();
         let asked = write!(io::stderr(), "{effect}. Continue? [y/N] ");
         let asked = asked.and_then(|()| io::stdin().read_line(&mut answer));
@@ -152,12 +133,7 @@ impl Command<'_> {
             progress: Progress::start("uploading", self.log),
         };
         let command = self.admin_command(is_dry_run);
-        let answer = request(
-            &self.arguments.admin,
-            self.session,
-            &command,
-            Some(&mut upload),
-        );
+        let answer = request(&self.arguments.admin, &command, Some(&mut upload));
         let may_have_begun = upload.is_complete && !is_dry_run;
         drop(upload);
         let what = if is_dry_run { "comparing" } else { "restoring" };
@@ -170,7 +146,7 @@ impl Command<'_> {
     }
 
     fn admin_command(&self, is_dry_run: bool) -> String {
-        let (path, to) = (self.arguments.path.as_deref(), self.options.to.as_deref());
+        let (path, to) = (self.arguments.path.as_deref(), self.arguments.to.as_deref());
         let parameters = [
             ("path", path),
             ("to", to),
@@ -183,8 +159,8 @@ impl Command<'_> {
         let query = form_urlencoded::Serializer::new(String::new())
             .extend_pairs(given)
             .finish();
-        // An older server would ignore these two parameters and overwrite the live data. It refuses
-        // the newer name.
+        // Apache would ignore these two parameters and overwrite the live data. It does not know
+        // the name `restore2`.
         if is_dry_run || to.is_some() {
             format!("restore2?{query}")
         } else {
@@ -207,19 +183,16 @@ impl Command<'_> {
             }
             return match object["error"].as_str() {
                 None if object["changes"].is_u64() => Ok(object),
+                Some(why) if !why.starts_with("Unknown command") => Err(BackupError::Refused {
+                    server,
+                    why: why.to_owned(),
+                }),
                 // Any other service on this port may answer with JSON, too.
-                None => Err(BackupError::Refused {
+                Some(_) | None => Err(BackupError::Refused {
                     server,
                     why: "the response does not report a restore; check that this is the admin \
                           port of a Vivarium server"
                         .to_owned(),
-                }),
-                Some(why) if why.starts_with("Unknown command") => {
-                    Err(BackupError::OldServer { server })
-                }
-                Some(why) => Err(BackupError::Refused {
-                    server,
-                    why: why.to_owned(),
                 }),
             };
         }

@@ -29,8 +29,7 @@ pub fn ask_by(
     decode_response(&request(tls, server, word.as_bytes(), timeout)?)
 }
 
-/// Requests the server's view of all members. Apache and older Vivarium servers close the
-/// connection instead.
+/// Requests the server's view of all members. Apache closes the connection instead.
 pub(crate) fn ask_ensemble(
     tls: Option<&Connector>,
     server: &str,

@@ -1,52 +1,67 @@
 //! Credentials and TLS settings, from the command line and from the properties of the Java client.
 
 use crate::tls_flags::TlsFlags;
+use clap::{Args, ValueHint};
 use std::env;
-use std::path::Path;
-use std::time::Duration;
+use std::path::PathBuf;
 use vivarium_client::tls::TlsOptions;
-use vivarium_client::{Auth, ConnectSettings, ReadOnlyServers, Tls};
+use vivarium_client::{Auth, ConnectSettings, Tls};
 use zoo_cfg::{Property, decode, parse_properties, read_file, read_password};
 use zoo_cfg::{client_login, lacks_section};
 
-/// How a command connects to an ensemble.
-#[derive(Clone, Debug, Default)]
-#[non_exhaustive]
+/// The options of every command that talks to an ensemble. They are global, so they work on either
+/// side of a nested subcommand such as `members list`.
+#[derive(Clone, Debug, Args)]
+#[command(args_override_self = true)]
 pub struct SessionOptions {
-    /// Allow read-only servers (`-r`).
-    pub read_only: bool,
-    /// Keep retrying until the timeout if no server is serving (`-waitforconnection`).
-    pub wait: bool,
-    /// A SASL user, and the file with the password.
-    pub user: Option<(String, String)>,
-    /// A JAAS file with the user and the password.
-    pub jaas: Option<String>,
-    /// A properties file of Java's client (`-client-configuration`).
-    pub client_configuration: Option<String>,
-    /// TLS to the servers.
-    pub tls: TlsFlags,
-    /// Print results as JSON (`--json`).
+    /// Print results as JSON
+    #[arg(long, global = true)]
     pub json: bool,
-    /// How long to wait for the admin port (`--timeout` of `backup` and `restore`).
-    pub admin_timeout: Option<Duration>,
-    /// Credentials as `SCHEME:AUTH` (`--auth`).
-    pub(crate) auth: Vec<String>,
-    /// A file with more credentials (`--auth-file`).
-    pub(crate) auth_file: Option<String>,
-    /// The config file of the server that `status` queries (`--config`).
-    pub(crate) server_config: Option<String>,
-    /// Whether `status` succeeds for every server that answers (`--live`).
-    pub(crate) live: bool,
+    /// Credentials, as `SCHEME:AUTH`.
+    #[arg(help = AUTH_HELP, long, global = true, help_heading = "Credentials", value_name = "SCHEME:AUTH")]
+    auth: Vec<String>,
+    /// Read credentials from FILE, one SCHEME:AUTH per line
+    #[arg(long, global = true, help_heading = "Credentials", value_name = "FILE", value_hint = ValueHint::FilePath)]
+    auth_file: Option<String>,
+    /// Authenticate as NAME, with --password-file
+    #[arg(long, global = true, help_heading = "Credentials", value_name = "NAME")]
+    pub user: Option<String>,
+    /// Read the password for --user from FILE
+    #[arg(long, global = true, help_heading = "Credentials", value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub password_file: Option<PathBuf>,
+    /// Read the user and the password from a JAAS file's Client section
+    #[arg(long, global = true, help_heading = "Credentials", value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub jaas: Option<String>,
+    /// TLS to the servers.
+    #[command(flatten)]
+    pub tls: TlsFlags,
+    /// Read Java client properties, including TLS settings
+    #[arg(long, global = true, help_heading = "TLS", value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub client_configuration: Option<String>,
 }
 
+// Brackets would be links in the documentation of a field.
+const AUTH_HELP: &str =
+    "Credentials, such as digest:super:PASSWORD; may be repeated [env: VIVARIUM_AUTH]";
+
 impl SessionOptions {
+    /// Checks that `--user` and `--password-file` come together. clap cannot check that, because
+    /// they may be on either side of a nested subcommand.
+    ///
+    /// # Errors
+    /// If only one of them is given.
+    pub fn check_login(&self) -> Result<(), &'static str> {
+        match (&self.user, &self.password_file) {
+            (Some(_), None) => Err("--user needs --password-file"),
+            (None, Some(_)) => Err("--password-file needs --user"),
+            (Some(_), Some(_)) | (None, None) => Ok(()),
+        }
+    }
+
     /// Applies the options to the settings of a client.
     pub(crate) fn apply(&self, settings: &mut ConnectSettings) -> Result<(), String> {
-        if self.read_only {
-            settings.read_only_servers = ReadOnlyServers::Accepted;
-        }
         settings.auths.extend(self.login()?);
-        for auth in &self.credentials(&[])? {
+        for auth in &self.credentials()? {
             settings.auths.push(parse_auth(auth)?);
         }
         let tls = self.tls_options()?.map(Tls::new).transpose();
@@ -63,19 +78,13 @@ impl SessionOptions {
         self.tls.options(|wanted| last_value(&properties, wanted))
     }
 
-    /// All credentials as `SCHEME:AUTH`: those in `given`, `--auth` and `--auth-file`, or else
+    /// All credentials as `SCHEME:AUTH`: those of `--auth` and `--auth-file`, or else
     /// `VIVARIUM_AUTH`.
     ///
     /// # Errors
     /// If the file cannot be read, or has no credentials.
-    pub fn credentials(&self, given: &[String]) -> Result<Vec<String>, String> {
-        let mut all = given.to_vec();
-        all.extend(
-            self.auth
-                .iter()
-                .filter(|auth| !given.contains(auth))
-                .cloned(),
-        );
+    pub fn credentials(&self) -> Result<Vec<String>, String> {
+        let mut all = self.auth.clone();
         if let Some(file) = &self.auth_file {
             let text = read(file)?;
             let lines: Vec<&str> = text
@@ -119,8 +128,8 @@ impl SessionOptions {
     /// # Errors
     /// If the password file or the JAAS file cannot be used.
     pub fn user_and_password(&self) -> Result<Option<(String, String)>, String> {
-        if let Some((user, file)) = &self.user {
-            let password = read_password(Path::new(file))?;
+        if let (Some(user), Some(file)) = (&self.user, &self.password_file) {
+            let password = read_password(file)?;
             return Ok(Some((user.clone(), password)));
         }
         let properties = self.properties()?;

@@ -6,7 +6,6 @@ mod rows;
 
 use crate::arguments::StatusArguments;
 use crate::four_letter;
-use crate::options::SessionOptions;
 use crate::table::printable;
 use rows::{Row, as_json, as_table};
 use server_metrics::status::{EnsembleReport, MemberRole, MemoryShortage};
@@ -19,8 +18,8 @@ use vivarium_client::tls::Connector;
 use zoo_cfg::client_port_of;
 
 /// Prints the status of the given servers.
-pub fn run(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
-    let (servers, tls) = match targets(arguments, options) {
+pub fn run(arguments: &StatusArguments) -> ExitCode {
+    let (servers, tls) = match targets(arguments) {
         Ok(targets) => targets,
         Err(why) => {
             // A failure to write to standard error cannot be reported.
@@ -30,7 +29,7 @@ pub fn run(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
     };
     let timeout = Duration::from_millis(u64::from(arguments.timeout.max(1)));
     // A health probe concerns one server, so it lists no other members.
-    let (is_liveness, is_probe) = (options.live, options.server_config.is_some());
+    let (is_liveness, is_probe) = (arguments.live, arguments.config.is_some());
     let spawn_query = |server: String| {
         let tls = tls.clone();
         thread::spawn(move || {
@@ -54,7 +53,7 @@ pub fn run(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
         .into_iter()
         .map(|thread| thread.join().expect("asking does not panic"))
         .collect();
-    let is_success = if options.live {
+    let is_success = if arguments.live {
         !alive.contains(&false)
     } else {
         rows.iter().all(Row::is_ready)
@@ -65,7 +64,7 @@ pub fn run(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
     rows::cap_lags(&mut rows);
     let shortage = rows.iter().find_map(|row| row.memory_shortage.as_ref());
     let warning = shortage.map(|shortage| format!("\n{}", memory_warning(shortage)));
-    let text = if arguments.json {
+    let text = if arguments.session.json {
         as_json(&rows, tls.is_some())
     } else {
         as_table(&rows)
@@ -102,12 +101,9 @@ fn other_members(reports: &[Option<EnsembleReport>]) -> Vec<Row> {
 
 /// The servers to query, and how. TLS options on the command line override those of the config
 /// file.
-fn targets(
-    arguments: &StatusArguments,
-    options: &SessionOptions,
-) -> Result<(Vec<String>, Option<Connector>), String> {
-    let given = options.tls_options()?;
-    let (servers, tls) = match &options.server_config {
+fn targets(arguments: &StatusArguments) -> Result<(Vec<String>, Option<Connector>), String> {
+    let given = arguments.session.tls_options()?;
+    let (servers, tls) = match &arguments.config {
         None => (four_letter::servers(&arguments.server), given),
         Some(file) => {
             let (server, own) = client_port_of(file).map_err(|error| error.to_string())?;

@@ -1,20 +1,24 @@
 //! TLS settings of client commands, from command-line flags and Java client properties.
 
+use clap::{Args, ValueHint};
 use std::path::PathBuf;
 use vivarium_client::tls::{Store, StoreKind, TlsOptions};
 
 /// The TLS flags. Any of them enables TLS.
-#[derive(Clone, Debug, Default)]
-#[non_exhaustive]
+#[derive(Clone, Debug, Default, Args)]
 pub struct TlsFlags {
-    /// Connect by TLS (`--tls`).
+    /// Use TLS and trust the system CAs
+    #[arg(long = "tls", global = true, help_heading = "TLS")]
     pub on: bool,
-    /// The client's certificate (`--cert`).
-    pub cert: Option<PathBuf>,
-    /// The private key of the certificate, if it has a file of its own (`--key`).
-    pub key: Option<PathBuf>,
-    /// Trusted authorities (`--ca`).
+    /// Use TLS and trust the CAs in FILE
+    #[arg(long, global = true, help_heading = "TLS", value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub ca: Option<PathBuf>,
+    /// Client certificate
+    #[arg(long, global = true, help_heading = "TLS", value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub cert: Option<PathBuf>,
+    /// Private key for --cert, if it is in a separate file
+    #[arg(long, global = true, help_heading = "TLS", value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub key: Option<PathBuf>,
 }
 
 impl TlsFlags {

@@ -42,7 +42,6 @@ const CLEAR: &str = "\x1b[H\x1b[J";
 
 /// Arguments of `top`.
 #[derive(Clone, Debug, Args)]
-#[non_exhaustive]
 pub struct TopArguments {
     /// Addresses of servers.
     #[arg(help = SERVERS_HELP, short, long, value_name = "LIST", default_value = "127.0.0.1:2181")]
@@ -56,6 +55,9 @@ pub struct TopArguments {
     /// Connection and session timeout
     #[arg(long, value_name = "DURATION", value_parser = duration::seconds, default_value = "10s")]
     pub timeout: u64,
+    /// Credentials, TLS and the output format.
+    #[command(flatten)]
+    pub session: SessionOptions,
 }
 
 fn session(text: &str) -> Result<SessionId, &'static str> {
@@ -66,7 +68,8 @@ fn session(text: &str) -> Result<SessionId, &'static str> {
 ///
 /// # Errors
 /// A message for the operator.
-pub fn run(arguments: &TopArguments, options: &SessionOptions) -> Result<(), String> {
+pub fn run(arguments: &TopArguments) -> Result<(), String> {
+    let options = &arguments.session;
     let mut settings = ConnectSettings::default();
     options.apply(&mut settings)?;
     settings.connect_within = Duration::from_secs(arguments.timeout.max(1));
@@ -87,7 +90,7 @@ fn evict(client: &BlockingClient, session: SessionId, as_json: bool) -> Result<(
     let deleted = wait(client, client.delete(&path, None))
         .map_err(|why| format!("{why}; session {session} may still be evicted"))?;
     if let Err(error) = deleted {
-        let missing = "it does not exist, or the leader's release cannot evict sessions";
+        let missing = "it does not exist, or the leader runs Apache ZooKeeper";
         let why = explain(&error, missing);
         return Err(format!("cannot evict session {session}: {why}"));
     }
@@ -132,7 +135,7 @@ fn show_load(client: &BlockingClient, once: bool, as_json: bool) -> Result<(), S
                 is_live.then(|| "lost the connection to the server; reconnecting".to_owned())
             }
             Err(error) => {
-                let missing = "this server's release has no `top`; name an upgraded server with -s";
+                let missing = "this server has no `top`; name a Vivarium server with -s";
                 return Err(format!(
                     "cannot read the load: {}",
                     explain(&error, missing)

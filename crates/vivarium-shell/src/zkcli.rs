@@ -23,7 +23,6 @@ mod watches;
 pub mod words;
 
 use crate::arguments::ShellArguments;
-use crate::options::SessionOptions;
 use crate::table::{printable_json, printable_lines};
 use answer::Answer;
 use commands::{COMMANDS, Call, CallError, Verb, find};
@@ -37,16 +36,16 @@ use std::process::{self, ExitCode};
 use std::rc::Rc;
 
 /// Runs one command, or commands until the input ends. The `version` command prints `version`.
-pub fn run(arguments: &ShellArguments, options: &SessionOptions, version: &str) -> ExitCode {
+pub fn run(arguments: &ShellArguments, version: &str) -> ExitCode {
     let printer = Printer {
-        style: if arguments.json {
+        style: if arguments.session.json {
             Style::Json
         } else {
             Style::Text
         },
         has_many_commands: arguments.command.is_empty(),
     };
-    let session = match ShellSession::new(arguments, options) {
+    let session = match ShellSession::new(arguments) {
         Ok(session) => Rc::new(RefCell::new(session)),
         Err(failure) => {
             printer.failure(&failure);

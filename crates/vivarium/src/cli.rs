@@ -1,5 +1,4 @@
-//! The command line. The binary parses [`CommandLine`] and [`AnyCommand`]. [`Cli`] and [`Command`]
-//! hold only the first release's subcommands, because extending them would break the public API.
+//! The command line.
 
 mod arguments;
 mod generate;
@@ -9,68 +8,39 @@ pub use apache_convert::{ExportArguments, ImportArguments, InspectArguments};
 pub(crate) use arguments::default_data_dir;
 pub use arguments::{
     CertsArguments, DevArguments, InitArguments, MembersArguments, MembersCommand,
-    MigrateArguments, MigrateCommand, RefoundArguments, RefoundOptions, ServeArguments,
-    TestbedArguments,
+    MigrateArguments, MigrateCommand, RefoundArguments, ServeArguments, TestbedArguments,
 };
 pub use generate::{CompletionsArguments, ManArguments};
 pub use vivarium_backup::{AdminArguments, BackupArguments, RestoreArguments};
 pub use vivarium_shell::{ShellArguments, StatusArguments};
 
-use apache_convert::InspectOptions;
 use clap::error::ErrorKind;
-use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{ArgAction, CommandFactory, FromArgMatches, Parser, Subcommand};
 use std::ffi::OsString;
-use vivarium_backup::{BackupOptions, RestoreOptions};
 use vivarium_log::Format;
 use vivarium_shell::top::TopArguments;
 use vivarium_shell::{SessionOptions, flags};
-
-/// The whole command line: [`CommandLine`], and the connection options.
-pub fn command() -> clap::Command {
-    let command = CommandLine::command().mut_subcommands(add_options);
-    command.mut_subcommands(flags::add_to)
-}
-
-/// Adds the options that the released argument structs cannot have as fields.
-fn add_options(subcommand: clap::Command) -> clap::Command {
-    let options = match subcommand.get_name() {
-        "backup" => BackupOptions::augment_args,
-        "restore" => RestoreOptions::augment_args,
-        "inspect" => InspectOptions::augment_args,
-        "refound" => RefoundOptions::augment_args,
-        _ => return subcommand,
-    };
-    let options = options(clap::Command::new("options"));
-    let unordered = |option: &clap::Arg| option.clone().display_order(None);
-    subcommand.args(options.get_arguments().map(unordered))
-}
 
 /// Parses the words of a command line, starting with the program's name.
 ///
 /// # Errors
 /// If the words are invalid, or ask for the help or the version.
-pub fn parse(mut words: Vec<OsString>) -> Result<(CommandLine, SessionOptions), clap::Error> {
-    flags::respell(&mut command(), &mut words);
-    let mut command = command();
+pub fn parse(mut words: Vec<OsString>) -> Result<CommandLine, clap::Error> {
+    flags::respell(&mut CommandLine::command(), &mut words);
+    let mut command = CommandLine::command();
     let matches = command.try_get_matches_from_mut(words)?;
-    let (name, flags) = matches.subcommand().expect("clap requires a subcommand");
+    let (_, flags) = matches.subcommand().expect("clap requires a subcommand");
     if let Ok(Some(server)) = flags.try_get_one::<String>("server")
         && has_credentials(server)
     {
         let why = "--server must not contain a user or password; pass only HOST:PORT, and use --user and --password-file";
         return Err(command.error(ErrorKind::InvalidValue, why));
     }
-    let options = flags::read(name, flags)
-        .map_err(|why| command.error(ErrorKind::MissingRequiredArgument, why))?;
-    let mut line = CommandLine::from_arg_matches(&matches)?;
-    match name {
-        "backup" => line.backup = BackupOptions::from_arg_matches(flags)?,
-        "restore" => line.restore = RestoreOptions::from_arg_matches(flags)?,
-        "refound" => line.refound = RefoundOptions::from_arg_matches(flags)?,
-        "inspect" => line.inspect = InspectOptions::from_arg_matches(flags)?,
-        _ => {}
+    let line = CommandLine::from_arg_matches(&matches)?;
+    if let Some(Err(why)) = line.command.session().map(SessionOptions::check_login) {
+        return Err(command.error(ErrorKind::MissingRequiredArgument, why));
     }
-    Ok((line, options))
+    Ok(line)
 }
 
 /// Whether a server looks like `USER:PASSWORD@HOST`, which errors would print and DNS would be asked
@@ -81,10 +51,11 @@ fn has_credentials(server: &str) -> bool {
         || server.contains('@') && vivarium_client::Addresses::parse(server).is_err()
 }
 
+// The doc comment is the first line of `--help`.
 /// A ZooKeeper server and its command-line tools.
 #[derive(Debug, Parser)]
 #[command(name = "vivarium", version, max_term_width = 100, after_help = help::EXAMPLES)]
-pub struct Cli {
+pub struct CommandLine {
     /// The subcommand.
     #[command(subcommand)]
     pub command: Command,
@@ -94,9 +65,19 @@ pub struct Cli {
     /// Log only warnings and errors.
     #[arg(short, long, global = true, conflicts_with = "verbose")]
     pub quiet: bool,
+    /// Log format: text, or json for one object per line
+    #[arg(
+        long,
+        global = true,
+        value_enum,
+        default_value_t,
+        value_name = "FORMAT",
+        hide_possible_values = true
+    )]
+    pub log_format: Format,
 }
 
-/// The subcommands.
+/// Every subcommand.
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Run a server from a zoo.cfg file
@@ -116,54 +97,6 @@ pub enum Command {
     Status(StatusArguments),
     /// Print the version
     Version,
-}
-
-// The doc comment is the first line of `--help`. `Cli` has the subcommands of the first release.
-/// A ZooKeeper server and its command-line tools.
-#[derive(Debug, Parser)]
-#[command(name = "vivarium", version, max_term_width = 100, after_help = help::EXAMPLES)]
-#[non_exhaustive]
-pub struct CommandLine {
-    /// The subcommand.
-    #[command(subcommand)]
-    pub command: AnyCommand,
-    /// Also log DEBUG messages.
-    #[arg(short, long, global = true, action = ArgAction::Count)]
-    pub verbose: u8,
-    /// Log only warnings and errors.
-    #[arg(short, long, global = true, conflicts_with = "verbose")]
-    pub quiet: bool,
-    /// Log format: text, or json for one object per line
-    #[arg(
-        long,
-        global = true,
-        value_enum,
-        default_value_t,
-        value_name = "FORMAT",
-        hide_possible_values = true
-    )]
-    pub log_format: Format,
-    /// More arguments of [`AnyCommand::Backup`]. Only [`parse`] reads these and the following ones.
-    #[arg(skip)]
-    pub backup: BackupOptions,
-    /// More arguments of [`AnyCommand::Restore`].
-    #[arg(skip)]
-    pub restore: RestoreOptions,
-    /// More arguments of [`AnyCommand::Inspect`].
-    #[arg(skip)]
-    pub inspect: InspectOptions,
-    /// More arguments of [`Command::Refound`].
-    #[arg(skip)]
-    pub refound: RefoundOptions,
-}
-
-/// Every subcommand.
-#[derive(Debug, Subcommand)]
-#[non_exhaustive]
-pub enum AnyCommand {
-    /// One of the first release.
-    #[command(flatten)]
-    First(Command),
     /// Convert a stopped Apache ZooKeeper server's data to Vivarium's format
     #[command(after_help = help::IMPORT_HELP)]
     Import(ImportArguments),
@@ -203,11 +136,25 @@ pub enum AnyCommand {
     Man(ManArguments),
 }
 
+impl Command {
+    /// The options of a command that uses the client port.
+    fn session(&self) -> Option<&SessionOptions> {
+        match self {
+            Command::Shell(ShellArguments { session, .. })
+            | Command::Status(StatusArguments { session, .. })
+            | Command::Top(TopArguments { session, .. })
+            | Command::Members(MembersArguments { session, .. })
+            | Command::Migrate(MigrateArguments { session, .. }) => Some(session),
+            _ => None,
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn parsed(line: &str) -> Result<(CommandLine, SessionOptions), clap::Error> {
+    fn parsed(line: &str) -> Result<CommandLine, clap::Error> {
         parse(
             format!("vivarium {line}")
                 .split(' ')
@@ -216,18 +163,20 @@ mod tests {
         )
     }
 
-    fn shell(line: &str) -> (ShellArguments, SessionOptions) {
-        let (line, options) = parsed(line).unwrap();
-        let AnyCommand::First(Command::Shell(arguments)) = line.command else {
+    fn shell(line: &str) -> ShellArguments {
+        let Command::Shell(arguments) = parsed(line).unwrap().command else {
             panic!("it is the shell");
         };
-        (arguments, options)
+        arguments
+    }
+
+    fn session(line: &str) -> SessionOptions {
+        parsed(line).unwrap().command.session().unwrap().clone()
     }
 
     #[test]
     fn the_command_line_is_consistent() {
-        Cli::command().debug_assert();
-        command().debug_assert();
+        CommandLine::command().debug_assert();
     }
 
     #[test]
@@ -247,32 +196,20 @@ mod tests {
     }
 
     #[test]
-    fn the_timeout_of_members_keeps_its_released_name() {
-        for flag in ["--timeout", "--patience"] {
-            let line = CommandLine::parse_from(["vivarium", "members", "list", flag, "7"]);
-            let AnyCommand::Members(arguments) = line.command else {
-                panic!("it is `members`");
-            };
-            assert_eq!(arguments.patience, 7);
-        }
-    }
-
-    #[test]
     fn zkcli_s_spellings_work_before_the_command_and_are_data_after_it() {
-        let (arguments, options) = shell(
+        let arguments = shell(
             "-q shell -server h:1/a -timeout 5 -r -waitforconnection -client-configuration f set /a -server -v 3 --json",
         );
         assert_eq!((&*arguments.server, arguments.timeout), ("h:1/a", 5));
-        assert!(options.read_only && options.wait && !arguments.json);
-        assert_eq!(options.client_configuration.as_deref(), Some("f"));
+        assert!(arguments.read_only && arguments.wait && !arguments.session.json);
+        assert_eq!(arguments.session.client_configuration.as_deref(), Some("f"));
         assert_eq!(
             arguments.command,
             ["set", "/a", "-server", "-v", "3", "--json"]
         );
-        let (arguments, options) =
-            shell("--log-format json shell -s shell -timeout 5 get -r --tls");
+        let arguments = shell("--log-format json shell -s shell -timeout 5 get -r --tls");
         assert_eq!((&*arguments.server, arguments.timeout), ("shell", 5));
-        assert!(!options.read_only && !options.tls.on);
+        assert!(!arguments.read_only && !arguments.session.tls.on);
     }
 
     #[test]
@@ -285,15 +222,16 @@ mod tests {
             ("members list", ""),
             ("migrate finish", ""),
         ] {
-            let tls = parsed(&format!("{before} {flags}{after}")).unwrap().1.tls;
+            let tls = session(&format!("{before} {flags}{after}")).tls;
             let files = [tls.ca, tls.cert, tls.key].map(|file| file.unwrap().display().to_string());
             assert!(tls.on && files == ["a", "c", "k"], "{before}");
             let help = parsed(&format!("{before} --help")).unwrap_err().to_string();
             assert!(help.contains("--ca <FILE>"), "{help}");
         }
-        let (_, options) = parsed("members --user u remove 1 --password-file f").unwrap();
-        assert_eq!(options.user, Some(("u".to_owned(), "f".to_owned())));
-        assert!(parsed("dev --tls").unwrap().1.tls.on);
+        let options = session("members --user u remove 1 --password-file f");
+        assert_eq!(options.user.as_deref(), Some("u"));
+        assert_eq!(options.password_file, Some("f".into()));
+        assert!(matches!(parsed("dev --tls").unwrap().command, Command::Dev(dev) if dev.tls));
     }
 
     #[test]
@@ -328,7 +266,7 @@ mod tests {
                 flag.get_action()
             ))
         };
-        let mut root = command();
+        let mut root = CommandLine::command();
         root.build();
         let shell = root.find_subcommand("shell").unwrap();
         let (mut open, mut checked) = (vec![&root], 0);
@@ -372,6 +310,7 @@ mod tests {
         for line in [
             "shell --user u",
             "shell --password-file f",
+            "members list --user u",
             "shell -server",
             "status --config zoo.cfg -s h",
             "dev --ca a",
@@ -405,6 +344,6 @@ mod tests {
                 );
             }
         }
-        assert_eq!(shell("shell -s h:1/a@b").0.server, "h:1/a@b");
+        assert_eq!(shell("shell -s h:1/a@b").server, "h:1/a@b");
     }
 }

@@ -19,19 +19,12 @@ use vivarium_server::{Builder, Ensemble, EnsembleError, is_served};
 /// Runs the ensemble until it is asked to stop.
 ///
 /// # Errors
-/// When a server cannot run, or stops by itself.
+/// When a server cannot run or stops by itself, or no certificates can be made.
 pub fn dev(arguments: &DevArguments, log: Log) -> Result<(), ServeError> {
-    dev_with(arguments, false, log)
-}
-
-/// As [`dev`]. With `has_tls`, client and quorum connections require TLS.
-///
-/// # Errors
-/// As [`dev`], and when no certificates can be made.
-pub fn dev_with(arguments: &DevArguments, has_tls: bool, log: Log) -> Result<(), ServeError> {
     running::raise_limits(log);
     let directory = arguments.data_dir.clone().unwrap_or_else(default_data_dir);
-    let tls = has_tls
+    let tls = arguments
+        .tls
         .then(|| Certificates::make(&directory))
         .transpose()?;
     log.info(format_args!(
@@ -64,7 +57,7 @@ pub fn dev_with(arguments: &DevArguments, has_tls: bool, log: Log) -> Result<(),
             }
         }
         let port = console_port(arguments)?;
-        let console = HttpPorts::local(port, &directory.join("server-1"), has_tls).open(log);
+        let console = HttpPorts::local(port, &directory.join("server-1"), arguments.tls).open(log);
         console.started(ensemble.inspector(1).expect("no server was killed"));
         while tokio::net::TcpStream::connect(("127.0.0.1", port))
             .await

@@ -16,15 +16,14 @@ use std::thread;
 use std::time::Duration;
 use vivarium_client::{BlockingClient, Error, Node};
 use vivarium_log::Log;
-use vivarium_shell::SessionOptions;
 use vivarium_shell::Transport;
 
-/// A request gets this long even if `--patience` is used up, so that the last attempt can succeed.
+/// A request gets this long even if `--timeout` is used up, so that the last attempt can succeed.
 const LAST_ATTEMPT: Duration = Duration::from_secs(5);
 
-/// Lists the members, or changes them. The options say whether to connect with TLS.
-pub fn members(arguments: &MembersArguments, options: &SessionOptions, log: Log) -> ExitCode {
-    match run(arguments, options, log) {
+/// Lists the members, or changes them.
+pub fn members(arguments: &MembersArguments, log: Log) -> ExitCode {
+    match run(arguments, log) {
         Ok(()) => ExitCode::SUCCESS,
         Err(message) => {
             log.error(message);
@@ -33,13 +32,14 @@ pub fn members(arguments: &MembersArguments, options: &SessionOptions, log: Log)
     }
 }
 
-fn run(arguments: &MembersArguments, options: &SessionOptions, log: Log) -> Result<(), String> {
+fn run(arguments: &MembersArguments, log: Log) -> Result<(), String> {
     let clock = Clock::start();
-    let timeout = Duration::from_secs(arguments.patience);
+    let timeout = Duration::from_secs(arguments.timeout);
     let command = command(arguments.command.clone());
     let mut machine = Members::new(clock.now(), &command, &arguments.server, timeout)?;
+    let options = &arguments.session;
     let transport = Transport::of(options)?;
-    let auth = options.credentials(&arguments.auth)?;
+    let auth = options.credentials()?;
     let give_up_at = clock.now() + timeout;
     let limit = |client: &BlockingClient| {
         response::timeout(client).min(clock.until(give_up_at).max(LAST_ATTEMPT))

@@ -2,7 +2,7 @@
 
 use crate::cli::RefoundArguments;
 use crate::outcome::ServeError;
-use crate::serve::{Configured, configure_all};
+use crate::serve::{Configured, configure};
 use shell_std::{DataDirectories, DirectoryError, DiskError, FileDisk, ServerId, WhenMissing};
 use vivarium_log::Log;
 use wal::{RefoundError, Wal};
@@ -15,7 +15,10 @@ const TAKE_A_BACKUP: &str = "take a new backup once the ensemble serves: restori
 /// # Errors
 /// When the server has no data, or damaged data, still runs, or cannot be elected.
 pub fn refound(arguments: &RefoundArguments, log: Log) -> Result<(), ServeError> {
-    let configured = configure(arguments, log)?;
+    let configured = load(arguments, log)?;
+    if arguments.accept_data_loss {
+        return refound_with_losses(&configured, log);
+    }
     let config = &configured.server;
     let me = config.replica.me;
     let others = config.servers.iter().filter(|line| line.id != me);
@@ -38,12 +41,9 @@ pub fn refound(arguments: &RefoundArguments, log: Log) -> Result<(), ServeError>
     Ok(())
 }
 
-/// As [`refound`], for a server that has lost its vote or its history id.
-///
-/// # Errors
-/// When the server's log is missing or damaged, or the server still runs or cannot be elected.
-pub fn refound_with_losses(arguments: &RefoundArguments, log: Log) -> Result<(), ServeError> {
-    on_disk(&configure(arguments, log)?, log, Wal::refound_with_losses)?;
+/// Prepares the data of a server that has lost its vote or its history id.
+fn refound_with_losses(configured: &Configured, log: Log) -> Result<(), ServeError> {
+    on_disk(configured, log, Wal::refound_with_losses)?;
     log.warn(
         "this server can begin a new ensemble with what it has, which may be little or nothing: start it, and any \
          other listed server with empty data directories; then check the tree, and restore a backup if writes are \
@@ -53,8 +53,8 @@ pub fn refound_with_losses(arguments: &RefoundArguments, log: Log) -> Result<(),
     Ok(())
 }
 
-fn configure(arguments: &RefoundArguments, log: Log) -> Result<Configured, ServeError> {
-    let configured = configure_all(std::slice::from_ref(&arguments.file), &arguments.defines)?;
+fn load(arguments: &RefoundArguments, log: Log) -> Result<Configured, ServeError> {
+    let configured = configure(std::slice::from_ref(&arguments.file), &arguments.defines)?;
     for warning in &configured.warnings {
         log.line(warning.level(), &warning.text);
     }

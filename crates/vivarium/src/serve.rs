@@ -15,7 +15,6 @@ use tokio::sync::oneshot;
 use tokio::time;
 use vivarium_admin::{HttpPorts, ServerHandle};
 use vivarium_log::Log;
-use zoo_cfg::{ServerConfig, Warning};
 
 pub use zoo_cfg::Configured;
 
@@ -23,20 +22,8 @@ pub use zoo_cfg::Configured;
 ///
 /// # Errors
 /// If a file cannot be read, or the settings are invalid.
-pub fn configure_all(arguments: &[String], given: &[String]) -> Result<Configured, ServeError> {
+pub fn configure(arguments: &[String], given: &[String]) -> Result<Configured, ServeError> {
     Ok(zoo_cfg::load(arguments, given)?)
-}
-
-/// As [`configure_all`], but returns only the basic settings and the warnings.
-///
-/// # Errors
-/// As [`configure_all`].
-pub fn configure(
-    arguments: &[String],
-    given: &[String],
-) -> Result<(ServerConfig, Vec<Warning>), ServeError> {
-    let configured = configure_all(arguments, given)?;
-    Ok((configured.server, configured.warnings))
 }
 
 /// Runs a server until it is asked to stop.
@@ -44,7 +31,7 @@ pub fn configure(
 /// # Errors
 /// When it cannot run, or stops by itself.
 pub fn serve(arguments: &ServeArguments, log: Log) -> Result<(), ServeError> {
-    let configured = configure_all(&arguments.arguments, &arguments.defines)?;
+    let configured = configure(&arguments.arguments, &arguments.defines)?;
     log.info(running::start_line(
         &arguments.arguments,
         &configured.server,

@@ -408,7 +408,7 @@ async fn an_incomplete_restore_shows_in_status_until_it_is_repeated() {
 }
 
 #[test]
-fn an_older_server_is_never_sent_options_that_it_would_ignore() {
+fn apache_is_never_sent_options_that_it_would_ignore() {
     let home = TestDir::new();
     let file = text(&home.path().join("backup.viv"));
     fs::write(&file, "contents").unwrap();
@@ -431,7 +431,7 @@ fn an_older_server_is_never_sent_options_that_it_would_ignore() {
         let (code, _, output) = run(&["restore", "-s", &address, option, &file]);
         server.join().unwrap();
         assert!(
-            code == Some(1) && output.contains("older version"),
+            code == Some(1) && output.contains("admin port of a Vivarium server"),
             "{output}"
         );
     }

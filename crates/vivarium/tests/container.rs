@@ -4,7 +4,7 @@ use crate::packaging::script;
 use crate::support::{Process, TestDir};
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
-use vivarium::serve::{Configured, configure_all};
+use vivarium::serve::{Configured, configure};
 
 /// Rows of variable, value, and the line of `zoo.cfg` that it produces.
 type Rows = [(&'static str, &'static str, &'static str)];
@@ -195,7 +195,7 @@ impl Container {
     fn configure(&self, variables: &[(&str, &str)]) -> Configured {
         let (code, _, stderr) = self.run(&["serve"], variables);
         assert_eq!((code, &*stderr), (0, ""));
-        let configured = configure_all(&[self.path("conf/zoo.cfg")], &[]).unwrap();
+        let configured = configure(&[self.path("conf/zoo.cfg")], &[]).unwrap();
         let warning = configured.warnings.iter().find(|warning| warning.matters);
         assert_eq!(warning, None);
         configured

@@ -90,7 +90,7 @@ fn a_read_only_server_has_not_caught_up() {
     let (new, server) = (line(2, [quorum, election, port]), machines[0].address());
     let stderr = expect_exit(
         1,
-        &["members", "add", &new, "--patience", "0", "-s", &server],
+        &["members", "add", &new, "--timeout", "0", "-s", &server],
     );
     assert!(stderr.contains("has to catch up"), "{stderr}");
     assert!(stderr.contains("read-only"), "{stderr}");

@@ -77,7 +77,7 @@ impl Row {
                 Err(format!("server {reporter} has no leader to tell it"))
             }
             MemberRole::Unknown => Err(format!(
-                "server {reporter} follows a server of an earlier release; name this one with -s"
+                "server {reporter} has no report from its leader; name this one with -s"
             )),
             MemberRole::Unreachable => Err(format!(
                 "server {id} is not connected to the leader; if it runs, name it with -s for its reason"

@@ -18,7 +18,7 @@ pub(super) fn check(words: &[String]) -> Result<(), Failure> {
     let Some(spec) = find(name) else {
         return Ok(());
     };
-    let shell = flags::add_to(ShellArguments::augment_args(Command::new("shell")));
+    let shell = ShellArguments::augment_args(Command::new("shell"));
     let words = rest.split(|word| word == "--").next().unwrap_or_default();
     for (index, word) in words.iter().enumerate() {
         // Commands have short flags of their own.

@@ -3,7 +3,6 @@
 
 use crate::arguments::ShellArguments;
 use crate::four_letter;
-use crate::options::SessionOptions;
 use crate::status::memory_warning;
 use crate::zkcli::commands::Call;
 use crate::zkcli::err;
@@ -18,7 +17,7 @@ use tokio::time;
 use vivarium_client::tls::Connector;
 use vivarium_client::{
     Addresses, BlockingClient, Client, ConnectSettings, ConnectionState, ErrorCode, OpenError,
-    WatchedEvent, ZnodePath,
+    ReadOnlyServers, WatchedEvent, ZnodePath,
 };
 
 /// How long a failed command waits for each server to say whether the memory is full.
@@ -35,14 +34,15 @@ pub(crate) struct ShellSession {
 }
 
 impl ShellSession {
-    pub(crate) fn new(
-        arguments: &ShellArguments,
-        options: &SessionOptions,
-    ) -> Result<ShellSession, Failure> {
+    pub(crate) fn new(arguments: &ShellArguments) -> Result<ShellSession, Failure> {
         let timeout = Duration::from_millis(u64::from(arguments.timeout.max(1)));
         let mut settings = ConnectSettings::default();
         settings.session_timeout = timeout;
         settings.connect_within = timeout;
+        if arguments.read_only {
+            settings.read_only_servers = ReadOnlyServers::Accepted;
+        }
+        let options = &arguments.session;
         options.apply(&mut settings).map_err(Failure::Sentence)?;
         let tls = options.tls_options().map_err(Failure::Sentence)?;
         let tls = tls.as_ref().map(Connector::new).transpose();
@@ -50,7 +50,7 @@ impl ShellSession {
             tls: tls.map_err(|error| Failure::Sentence(error.to_string()))?,
             servers: arguments.server.clone(),
             settings,
-            waits: options.wait,
+            waits: arguments.wait,
             handles: None,
             event_task: None,
         })

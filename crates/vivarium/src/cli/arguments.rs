@@ -3,11 +3,10 @@
 use clap::{Args, Subcommand};
 use std::env;
 use std::path::PathBuf;
-use vivarium_shell::{SERVERS_HELP, duration};
+use vivarium_shell::{SERVERS_HELP, SessionOptions, duration};
 
 /// Arguments of `migrate`.
 #[derive(Clone, Debug, Args)]
-#[non_exhaustive]
 pub struct MigrateArguments {
     /// What to do.
     #[command(subcommand)]
@@ -27,29 +26,22 @@ pub struct MigrateArguments {
     /// IDs of Apache servers that are stopped and will stay stopped: ID[,ID...]
     #[arg(long, global = true, value_name = "IDS", value_delimiter = ',')]
     pub down: Vec<u64>,
-    /// Credentials, as SCHEME:AUTH; may be repeated
-    #[arg(
-        long,
-        global = true,
-        value_name = "SCHEME:AUTH",
-        help_heading = "Credentials"
-    )]
-    pub auth: Vec<String>,
     /// How long `finish` waits for the cutover to complete
     #[arg(
-        long = "timeout",
-        alias = "patience",
+        long,
         global = true,
         value_name = "DURATION",
         value_parser = duration::seconds,
         default_value = "60s"
     )]
-    pub patience: u64,
+    pub timeout: u64,
+    /// Credentials, TLS and the output format.
+    #[command(flatten)]
+    pub session: SessionOptions,
 }
 
 /// What `migrate` does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Subcommand)]
-#[non_exhaustive]
 pub enum MigrateCommand {
     /// Show each new server's progress and the clients still on the old servers
     Status,
@@ -59,7 +51,6 @@ pub enum MigrateCommand {
 
 /// Arguments of `init`.
 #[derive(Clone, Debug, Args)]
-#[non_exhaustive]
 pub struct InitArguments {
     /// The server's config file
     #[arg(value_name = "ZOO.CFG")]
@@ -71,7 +62,6 @@ pub struct InitArguments {
 
 /// Arguments of `testbed`.
 #[derive(Clone, Debug, Args)]
-#[non_exhaustive]
 pub struct TestbedArguments {
     /// Number of servers
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
@@ -90,29 +80,22 @@ pub struct MembersArguments {
         default_value = "127.0.0.1:2181"
     )]
     pub server: String,
-    /// Credentials, as SCHEME:AUTH; may be repeated
-    #[arg(
-        long,
-        global = true,
-        value_name = "SCHEME:AUTH",
-        help_heading = "Credentials"
-    )]
-    pub auth: Vec<String>,
     /// How long to wait for the command, including the time that a new server needs to catch up
     #[arg(
-        long = "timeout",
-        alias = "patience",
+        long,
         global = true,
         value_name = "DURATION",
         value_parser = duration::seconds,
         default_value = "10m"
     )]
-    pub patience: u64,
+    pub timeout: u64,
+    /// Credentials, TLS and the output format.
+    #[command(flatten)]
+    pub session: SessionOptions,
 }
 
 /// What `members` does.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
-#[non_exhaustive]
 pub enum MembersCommand {
     /// Show each member's role and state, and how many transactions it is behind
     List,
@@ -175,12 +158,6 @@ pub struct RefoundArguments {
     /// Set a Java-style system property; may be repeated
     #[arg(short = 'D', value_name = "KEY=VALUE")]
     pub defines: Vec<String>,
-}
-
-/// More arguments of `refound`.
-#[derive(Debug, Default, Args)]
-#[non_exhaustive]
-pub struct RefoundOptions {
     /// Continue with this server's data although acknowledged writes may be missing from it; use
     /// this only if the data of all other servers is gone for good
     #[arg(long)]
@@ -189,7 +166,6 @@ pub struct RefoundOptions {
 
 /// Arguments of `certs`.
 #[derive(Debug, Args)]
-#[non_exhaustive]
 pub struct CertsArguments {
     /// Directory for the CA and the certificates; created if missing
     #[arg(value_name = "DIR")]
@@ -207,6 +183,7 @@ pub struct CertsArguments {
 
 /// Arguments of `dev`.
 #[derive(Clone, Debug, Args)]
+#[command(args_override_self = true)]
 pub struct DevArguments {
     /// Number of servers
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
@@ -223,6 +200,9 @@ pub struct DevArguments {
         value_parser = tick
     )]
     pub tick_ms: u32,
+    /// Require TLS from clients; creates certificates in the data directory
+    #[arg(long)]
+    pub tls: bool,
 }
 
 /// The user's application data directory, or a temporary one if there is no home directory.

@@ -1,6 +1,7 @@
 //! `vivarium completions` and `vivarium man`, generated from the command line's definition.
 
-use clap::Args;
+use super::CommandLine;
+use clap::{Args, CommandFactory};
 use clap_complete::Shell;
 use std::fs;
 use std::io::{self, Write};
@@ -20,7 +21,12 @@ impl CompletionsArguments {
     /// If standard output cannot be written.
     pub fn run(&self) -> io::Result<()> {
         let mut script = Vec::new();
-        clap_complete::generate(self.shell, &mut super::command(), "vivarium", &mut script);
+        clap_complete::generate(
+            self.shell,
+            &mut CommandLine::command(),
+            "vivarium",
+            &mut script,
+        );
         io::stdout().write_all(&script)
     }
 }
@@ -40,10 +46,10 @@ impl ManArguments {
     /// If a page cannot be written.
     pub fn run(&self) -> io::Result<()> {
         let Some(directory) = &self.directory else {
-            return clap_mangen::Man::new(super::command()).render(&mut io::stdout());
+            return clap_mangen::Man::new(CommandLine::command()).render(&mut io::stdout());
         };
         let written = fs::create_dir_all(directory)
-            .and_then(|()| clap_mangen::generate_to(super::command(), directory));
+            .and_then(|()| clap_mangen::generate_to(CommandLine::command(), directory));
         written.map_err(|error| {
             io::Error::new(
                 error.kind(),

@@ -23,10 +23,11 @@ use zk_types::Instant;
 pub(super) fn run(
     arguments: &MigrateArguments,
     transport: &Transport,
+    auth: &[String],
     log: Log,
 ) -> Result<(), String> {
     let old = servers(arguments.old.as_deref().unwrap_or_default());
-    let timeout = Duration::from_secs(arguments.patience);
+    let timeout = Duration::from_secs(arguments.timeout);
     let mut options = Options::new(servers(&arguments.server), old, timeout);
     options.down.clone_from(&arguments.down);
     let started = std::time::Instant::now();
@@ -50,9 +51,7 @@ pub(super) fn run(
             thread::sleep(Duration::from_micros(micros));
             finish.handle(now(), Input::Timeout);
         }
-        for input in concurrently(requests, |request| {
-            execute(request, transport, &arguments.auth)
-        }) {
+        for input in concurrently(requests, |request| execute(request, transport, auth)) {
             finish.handle(now(), input);
         }
     }

@@ -8,12 +8,11 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::thread;
 use vivarium_log::Log;
-use vivarium_shell::SessionOptions;
 use vivarium_shell::Transport;
 
-/// Prints the state of the migration, or finishes it. The options say whether to connect with TLS.
-pub fn migrate(arguments: &MigrateArguments, options: &SessionOptions, log: Log) -> ExitCode {
-    match run(arguments.clone(), options, log) {
+/// Prints the state of the migration, or finishes it.
+pub fn migrate(arguments: &MigrateArguments, log: Log) -> ExitCode {
+    match run(arguments, log) {
         Ok(text) => {
             // A closed standard output is not an error.
             let _ = write!(io::stdout(), "{text}");
@@ -26,20 +25,17 @@ pub fn migrate(arguments: &MigrateArguments, options: &SessionOptions, log: Log)
     }
 }
 
-fn run(
-    mut arguments: MigrateArguments,
-    options: &SessionOptions,
-    log: Log,
-) -> Result<String, String> {
+fn run(arguments: &MigrateArguments, log: Log) -> Result<String, String> {
+    let options = &arguments.session;
     let transport = Transport::of(options)?;
-    arguments.auth = options.credentials(&arguments.auth)?;
+    let auth = options.credentials()?;
     match arguments.command {
         MigrateCommand::Status if options.json => {
-            Ok(format!("{}\n", status::json(&arguments, &transport)))
+            Ok(format!("{}\n", status::json(arguments, &transport)))
         }
-        MigrateCommand::Status => Ok(status::table(&arguments, &transport)),
+        MigrateCommand::Status => Ok(status::table(arguments, &transport)),
         MigrateCommand::Finish => {
-            finish::run(&arguments, &transport, log)?;
+            finish::run(arguments, &transport, &auth, log)?;
             Ok(if options.json { "{\"ok\":true}\n" } else { "" }.to_owned())
         }
     }

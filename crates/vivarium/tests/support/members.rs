@@ -32,7 +32,7 @@ impl Machine {
 
     /// Runs `vivarium members` with this server alone: exit code, standard output, standard error.
     pub(crate) fn members(&self, words: &[&str]) -> (Option<i32>, String, String) {
-        let server = ["members", "--patience", "20", "-s", &self.address()];
+        let server = ["members", "--timeout", "20", "-s", &self.address()];
         run(&[&server[..], words].concat())
     }
 
