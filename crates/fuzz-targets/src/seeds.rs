@@ -99,8 +99,8 @@ pub(crate) fn peer_ports() -> Vec<Vec<u8>> {
     let count = u8::try_from(peer_stream().len()).expect("few frames");
     // Pairs of command and argument. The command's high four bits select the link. Its low four
     // bits mean: 0 accepts a link, 5 sends a payload, 8 sends a frame from `peer_stream`, 13
-    // advances time, and 15 runs disk tasks.
-    let mut all = vec![0, 0, 16, 0, 8, 0, 24, 1];
+    // advances time, and 15 runs disk tasks. A handshake is admitted once its callback has timed out.
+    let mut all = vec![0, 0, 16, 0, 8, 0, 24, 1, 13, 255];
     let mut seeds = vec![Vec::new()];
     for frame in 0..count {
         all.extend([8, frame, 15, 255, 24, frame, 13, 50]);
@@ -108,7 +108,7 @@ pub(crate) fn peer_ports() -> Vec<Vec<u8>> {
         let payload = &wire[4..wire.len() - 4];
         for (accept, handshake) in [(0, 0), (16, 1)] {
             let length = u8::try_from(payload.len()).expect("short frames");
-            let mut seed = vec![accept, 0, 8, handshake, 15, 255, 5, length];
+            let mut seed = vec![accept, 0, 8, handshake, 13, 255, 15, 255, 5, length];
             seed.extend(payload);
             seed.extend([15, 255, 13, 100]);
             seeds.push(seed);

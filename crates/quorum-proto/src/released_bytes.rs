@@ -172,20 +172,19 @@ fn a_handshake_with_its_checksums() {
         recipient,
         port,
     });
-    handshake.members_sum = Some(MembersSum::new(lines, [sender, recipient]));
-    handshake.members_version = Some(5);
-    (handshake.reads_heartbeats, handshake.reads_batches) = (true, true);
-    handshake.process = Some(Process {
+    handshake.members_sum = MembersSum::new(lines, [sender, recipient]);
+    handshake.members_version = 5;
+    handshake.process = Process {
         incarnation: 7,
         is_callback: true,
         has_moved: false,
         address: "a:1:2".into(),
         configured: [Process::checksum(sender, "a:1:2")].into(),
         edited: 0,
-    });
+    };
     handshake.history = b"id".into();
-    handshake.quorum_sum = Some(QuorumSum::new(&members, true));
-    let payload = "01 'VIVP' 0008 01 00 0000000000000001 0000000000000009 0000000000000002
+    handshake.quorum_sum = QuorumSum::new(&members, true);
+    let payload = "01 'VIVP' 000a 01 00 0000000000000001 0000000000000009 0000000000000002
         6fcfe8c4 00 0000000000000005 0000  07 01 00 05 'a:1:2' 01 373bd341 00  02 'id'  775f54d8 01";
     check(port, PeerFrame::Handshake(handshake), payload);
 }

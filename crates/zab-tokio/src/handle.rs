@@ -54,9 +54,9 @@ impl<M: StateMachine> Handle<M> {
     ///   could not have decoded it.
     /// - [`RequestError::ReplyLost`]: it was applied, but this node caught up from a snapshot.
     /// - [`RequestError::OutcomeUnknown`]: it was applied at most once. This needs a node that
-    ///   caught up from a snapshot, or a cluster that still has nodes of release 0.1.2. A snapshot
-    ///   does not say which commands were cancelled or refused, so this replaces `ReplyLost` for
-    ///   the commands before such a one.
+    ///   caught up from a snapshot, or a log that is still in the format of release 0.1.2. A
+    ///   snapshot does not say which commands were cancelled or refused, so this replaces
+    ///   `ReplyLost` for the commands before such a one.
     pub async fn submit(&self, command: M::Command) -> Result<M::Reply, Error> {
         self.call(|reply| Action::Submit(command, reply)).await
     }

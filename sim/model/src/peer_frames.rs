@@ -18,7 +18,6 @@ pub const REJOINED: PeerMessage = PeerMessage::App { kind: Some(3) };
 /// A message between two servers, with the fields that rules need.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PeerMessage {
-    /// Version 6 or later.
     Handshake {
         version: u16,
         incarnation: u64,

@@ -88,11 +88,11 @@ fn hello(port: PortKind) -> PeerFrame {
     let mut handshake = Handshake::new(Hello {
         sender: ServerId(2),
         storage: 0x1234_5678_9abc_def0,
-        recipient: ServerId(3),
+        recipient: ServerId(1),
         port,
     });
-    handshake.members_sum = Some(MembersSum(7));
-    handshake.members_version = Some(0x3_0000_0009);
+    handshake.members_sum = MembersSum(7);
+    handshake.members_version = 0x3_0000_0009;
     PeerFrame::Handshake(handshake)
 }
 

@@ -516,7 +516,7 @@ fn handshake(incarnation: u64) -> Vec<u8> {
         port: PortKind::Election,
     };
     let mut handshake = Handshake::new(hello);
-    handshake.process.get_or_insert_default().incarnation = incarnation;
+    handshake.process.incarnation = incarnation;
     let mut bytes = Vec::new();
     PeerFrame::Handshake(handshake).encode(&mut bytes);
     bytes
@@ -647,26 +647,6 @@ fn mutants_that_simulated_runs_seldom_reach_are_killed() {
         zk_types::activate_mutant("");
         assert!(outcome.is_err(), "{name} survives");
         std::println!("{name}: killed");
-    }
-}
-
-#[test]
-fn a_moved_server_states_its_former_address_for_release_9446534() {
-    let (before, moved) = (list(&["a", "b", "c"], 0), list(&["x", "b", "c"], 0));
-    let former = |server: &Server| {
-        server
-            .endpoints
-            .address_book(&server.links)
-            .former
-            .remove(&ServerId(2))
-    };
-    for log in [list(&["a", "b", "c"], 7), moved.clone()] {
-        let mut server = Server::start(&before, &before).serving(&before);
-        assert_eq!(former(&server), None);
-        for _ in 0..2 {
-            server = server.restart(&moved, &log);
-            assert_eq!(former(&server).as_deref(), Some("a:2888:3888"));
-        }
     }
 }
 

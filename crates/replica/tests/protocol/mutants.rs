@@ -153,10 +153,6 @@ const KILLERS: &[(&str, fn())] = &[
         stale_members::a_member_that_was_down_forms_a_quorum_with_an_unknown_new_voter,
     ),
     (
-        "members-sent-to-old-releases",
-        stale_members::members_are_sent_only_to_a_server_that_states_an_older_version,
-    ),
-    (
         "any-introduction-believed",
         stale_members::an_unknown_server_needs_a_newer_membership_that_lists_both,
     ),

@@ -110,8 +110,19 @@ fn inbound_links_have_tight_frame_limits() {
     let mut replica = started.expect("it starts");
     let poll_closed = |replica: &mut Replica| {
         let outputs = std::iter::from_fn(|| replica.poll());
-        let poll_closed = outputs.filter(|output| matches!(output, Output::PeerClose { .. }));
-        poll_closed.count() > 0
+        let mut is_closed = false;
+        for output in Vec::from_iter(outputs) {
+            is_closed |= matches!(output, Output::PeerClose { .. });
+            // Nobody answers the callback, which admits the sender.
+            if let Output::PeerDial { link, .. } = output
+                && replica.links().is_callback(link)
+            {
+                replica.step(now, wall(now), Input::PeerClosed { link });
+                let mut outputs = std::iter::from_fn(|| replica.poll());
+                is_closed |= outputs.any(|output| matches!(output, Output::PeerClose { .. }));
+            }
+        }
+        is_closed
     };
     poll_closed(&mut replica);
     for (number, (port, sends_handshake, length, is_refused)) in (0..).zip([

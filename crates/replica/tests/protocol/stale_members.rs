@@ -2,9 +2,10 @@
 
 use crate::reconfig::{add_voter, reconfig, server_line, write};
 use crate::support::*;
-use quorum_proto::{Decoder, Handshake, Hello, PeerFrame, PortKind};
+use quorum_proto::{Decoder, Handshake, Hello, PeerFrame, PortKind, QuorumSum};
 use replica::io::{Input, Output};
 use replica::{Notice, PeerPort, ReconfigRules, Replica, Settings, accepted_link};
+use std::collections::VecDeque;
 use std::time::Duration;
 use zk_types::{Instant, Membership, ServerId, SessionId};
 
@@ -211,21 +212,25 @@ fn react(reconfig: ReconfigRules, frames: &[PeerFrame]) -> Reaction {
     let (link, port, bytes) = (accepted_link(1), PeerPort::Election, &wire);
     let mut reaction = Reaction::default();
     let mut decoder = Decoder::new(PortKind::Election, 1 << 20);
-    for input in [
+    let mut inputs = VecDeque::from([
         peer_accepted(link, port),
         Input::PeerBytes { link, bytes },
         Input::BatchEnd,
-    ] {
+    ]);
+    while let Some(input) = inputs.pop_front() {
         replica.step(now, wall(now), input);
         while let Some(output) = replica.poll() {
             if let Output::PeerSend { bytes, .. } = &output {
                 decoder.push(bytes);
-            } else if let Output::PeerClose { .. } = output {
-                reaction.is_closed = true;
-            } else if let Output::PeerDial { to, .. } = output
-                && to.0 > 3
-            {
-                reaction.dialled.push(to.0);
+            } else if let Output::PeerClose { link: closed } = output {
+                reaction.is_closed |= closed == link;
+            } else if let Output::PeerDial { link, to, .. } = output {
+                if to.0 > 3 {
+                    reaction.dialled.push(to.0);
+                } else if replica.links().is_callback(link) {
+                    // Nobody answers, which admits the sender.
+                    inputs.push_front(Input::PeerClosed { link });
+                }
             }
         }
     }
@@ -245,7 +250,7 @@ fn versioned(voters: &[usize], version: u64) -> Membership {
     Membership::parse(&text).expect("it is well formed")
 }
 
-fn handshake(sender: u64, members_version: Option<u64>) -> PeerFrame {
+fn handshake(sender: u64, members_version: u64) -> PeerFrame {
     let mut handshake = Handshake::new(Hello {
         sender: ServerId(sender),
         storage: 7,
@@ -253,19 +258,16 @@ fn handshake(sender: u64, members_version: Option<u64>) -> PeerFrame {
         port: PortKind::Election,
     });
     handshake.members_version = members_version;
+    handshake.quorum_sum = QuorumSum::new(&versioned(&[1, 2, 3], 5), true);
     PeerFrame::Handshake(handshake)
 }
 
 #[test]
-pub(crate) fn members_are_sent_only_to_a_server_that_states_an_older_version() {
+fn members_are_sent_only_to_a_server_that_states_an_older_version() {
     let sent = |version| react(ENABLED, &[handshake(2, version)]).sent;
-    assert_eq!(
-        sent(Some(4)),
-        [PeerFrame::Members(versioned(&[1, 2, 3], 5))]
-    );
-    assert_eq!(sent(Some(5)), []);
-    assert_eq!(sent(Some(6)), [PeerFrame::MembersWanted]);
-    assert_eq!(sent(None), [], "an earlier release would close the link");
+    assert_eq!(sent(4), [PeerFrame::Members(versioned(&[1, 2, 3], 5))]);
+    assert_eq!(sent(5), []);
+    assert_eq!(sent(6), [PeerFrame::MembersWanted]);
 }
 
 #[test]
@@ -275,16 +277,16 @@ pub(crate) fn an_unknown_server_needs_a_newer_membership_that_lists_both() {
         let reaction = react(reconfig, frames);
         (reaction.is_closed, reaction.dialled)
     };
-    let good = [handshake(4, Some(6)), members(&[1, 2, 4], 6)];
+    let good = [handshake(4, 6), members(&[1, 2, 4], 6)];
     assert_eq!(outcome(ENABLED, &good), (false, vec![4]));
     assert_eq!(outcome(ReconfigRules::Disabled, &good), (true, vec![]));
     for rejected in [
-        [handshake(4, Some(5)), members(&[1, 2, 4], 6)],
-        [handshake(4, Some(6)), members(&[2, 4], 6)],
-        [handshake(4, Some(6)), members(&[1, 5], 6)],
-        [handshake(4, Some(6)), members(&[1, 2, 4], 5)],
-        [handshake(2, Some(5)), members(&[1, 2, 4], 6)],
-        [handshake(2, Some(6)), PeerFrame::MembersWanted],
+        [handshake(4, 5), members(&[1, 2, 4], 6)],
+        [handshake(4, 6), members(&[2, 4], 6)],
+        [handshake(4, 6), members(&[1, 5], 6)],
+        [handshake(4, 6), members(&[1, 2, 4], 5)],
+        [handshake(2, 5), members(&[1, 2, 4], 6)],
+        [handshake(2, 6), PeerFrame::MembersWanted],
     ] {
         assert_eq!(outcome(ENABLED, &rejected), (true, vec![]), "{rejected:?}");
     }

@@ -56,7 +56,7 @@ pub(super) enum Admission {
 pub(super) fn decide(handshake: &Handshake, view: &View<'_>) -> Admission {
     let (server, recipient) = (handshake.hello.sender, handshake.hello.recipient);
     // The caller judges the answer, which also shows it that it has reached the wrong server.
-    if is_callback(handshake) {
+    if handshake.process.is_callback {
         return Admission::Answer;
     }
     // A held link has passed the checks below once, and would only be held again.
@@ -66,7 +66,7 @@ pub(super) fn decide(handshake: &Handshake, view: &View<'_>) -> Admission {
             return Admission::Refuse(view.wording.has_moved(server, left));
         }
         (Claim::Lost, None) => return Admission::Refuse(runs_twice(server)),
-        (Claim::Unstated | Claim::Admitted | Claim::New(_), _) => {}
+        (Claim::Admitted | Claim::New(_), _) => {}
     }
     // Before ids and members: in another history, the same ids name other servers.
     if let Some(conflict) = &view.conflict {
@@ -74,10 +74,6 @@ pub(super) fn decide(handshake: &Handshake, view: &View<'_>) -> Admission {
     }
     if recipient != view.me {
         return Admission::Refuse(view.wording.wrong_recipient(server, recipient, view.me));
-    }
-    // Release 0.1.2 cannot be called back, so nothing could tell its move from a copy.
-    if let (Claim::Unstated, Some(left)) = (view.claim, view.moved_from) {
-        return Admission::Refuse(view.wording.has_moved(server, left));
     }
     let Some(admission) = by_membership(handshake, view) else {
         return Admission::Refuse(why_unknown(server, view));
@@ -98,10 +94,6 @@ pub(super) fn decide(handshake: &Handshake, view: &View<'_>) -> Admission {
     }
 }
 
-pub(super) fn is_callback(handshake: &Handshake) -> bool {
-    handshake.process.as_ref().is_some_and(|it| it.is_callback)
-}
-
 /// The terms on which the sender's id may use the port, if any.
 fn by_membership(handshake: &Handshake, view: &View<'_>) -> Option<Admission> {
     if handshake.hello.sender == view.me {
@@ -117,7 +109,7 @@ fn by_membership(handshake: &Handshake, view: &View<'_>) -> Option<Admission> {
     }
     mutant!("unknown-voters-never-heard", return None);
     // It may have joined while this server was away, and be the only other voter that runs.
-    let claims_newer = handshake.members_version > Some(view.members_version);
+    let claims_newer = handshake.members_version > view.members_version;
     (view.admits_non_members && claims_newer).then_some(Admission::AdmitForNow)
 }
 

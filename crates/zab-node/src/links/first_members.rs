@@ -34,16 +34,12 @@ impl Links {
         let mut list = self
             .has_configured_members()
             .then(|| self.members.clone())?;
-        let ids = || self.members.iter().map(|(server, _)| server);
-        // An earlier release would dial an erased address instead of its own file's.
-        let may_erase =
-            ids().all(|id| self.process(id).is_some() || self.links_from(id).next().is_none());
-        for server in ids().filter(|server| *server != self.me && self.is_disputed(*server)) {
+        let ids = self.members.iter().map(|(server, _)| server);
+        for server in ids.filter(|server| *server != self.me && self.is_disputed(*server)) {
             update(&mut list, server, |member| {
                 match stated_addresses(self, server) {
                     Some(stated) => member.addresses = stated,
-                    None if may_erase => erase(server, member),
-                    None => {}
+                    None => erase(server, member),
                 }
             });
         }

@@ -81,12 +81,7 @@ impl Links {
     /// Sends the members to a server that dialled with older ones, or asks a voter for its newer
     /// ones.
     pub(super) fn compare_versions(&mut self, id: LinkId, handshake: &Handshake) {
-        // Servers of earlier releases state no version, and would reject the frames.
-        let stated = handshake.members_version;
-        mutant!("members-sent-to-old-releases", stated = stated.or(Some(0)));
-        let Some(theirs) = stated else {
-            return;
-        };
+        let theirs = handshake.members_version;
         if theirs < self.newest.version() {
             self.send_members(id, handshake.hello.sender);
         } else if theirs > self.newest.version() && handshake.hello.port == PortKind::Election {

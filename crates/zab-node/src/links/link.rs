@@ -15,8 +15,8 @@ pub(super) struct Link {
     pub(super) history_id: Option<HistoryId>,
     /// Whether a message of the protocol has arrived.
     pub(super) has_message: bool,
-    /// Whether the learner on this link understands [`zab_core::io::Message::Proposals`].
-    pub(super) reads_batches: bool,
+    /// The version in the handshake of the peer that dialled this link, once it is admitted.
+    pub(super) peer_version: Option<u16>,
     /// See [`super::Links::on_configured_dial`].
     pub(super) is_configured: bool,
     pub(super) decoder: Decoder,

@@ -43,22 +43,22 @@ impl Links {
         QuorumSum::new(&self.members, !self.has_configured_members())
     }
 
-    /// The quorums that a peer states, if they are not this server's. Earlier releases state none.
+    /// The quorums that a peer states, if they are not this server's.
     pub(super) fn other_quorum(&self, handshake: &Handshake) -> Option<QuorumSum> {
         let own = self.quorum_sum().checksum;
-        handshake.quorum_sum.filter(|theirs| theirs.checksum != own)
+        Some(handshake.quorum_sum).filter(|theirs| theirs.checksum != own)
     }
 
     /// Whether a peer counts the same quorums as this server, including any that are proposed here.
-    /// Releases before 0.1.4 state none. A leader with other voters proves no loss:
+    /// A leader with other voters proves no loss:
     ///
     /// 1. An ensemble grows from A to A, B and C, and commits a write.
     /// 2. A is reverted to a copy from before that, and leads a later epoch alone.
     /// 3. B and C are a quorum and have lost nothing, but would give up their logs for A's.
     pub(super) fn has_same_voters(&self, handshake: &Handshake) -> bool {
         mutant!("other-voters-overrule", return true);
-        let theirs = handshake.quorum_sum.map(|theirs| theirs.checksum);
-        let is_same = |own| Some(QuorumSum::new(own, false).checksum) == theirs;
+        let theirs = handshake.quorum_sum.checksum;
+        let is_same = |own| QuorumSum::new(own, false).checksum == theirs;
         is_same(&self.members) && is_same(&self.newest)
     }
 
@@ -71,7 +71,7 @@ impl Links {
         }
         let own = members_sum(&self.members, [self.me, sender]);
         let difference = Difference {
-            lines: handshake.members_sum.filter(|theirs| *theirs != own),
+            lines: Some(handshake.members_sum).filter(|theirs| *theirs != own),
             quorum: self.other_quorum(handshake),
         };
         let differing = &mut self.member_lists.differing;

@@ -12,7 +12,7 @@ use zk_types::{Membership, ServerId, mutant};
 /// `VIVA` and the version of the format.
 const HEADER: &[u8] = b"VIVA\x01";
 
-/// Only release 0.1.2 reads `bound`, and the other servers in `moves`.
+/// `bound`, and the other servers in `moves`, are not read. The format keeps their positions.
 #[derive(Serialize, Deserialize)]
 struct Saved {
     file: Membership,
@@ -22,7 +22,7 @@ struct Saved {
     served_from: u64,
 }
 
-/// Only release 0.1.2 reads `replaced` and `version`.
+/// `replaced` and `version` are not read. The format keeps their positions.
 #[derive(Serialize, Deserialize)]
 struct SavedEdit {
     entry: Entry,

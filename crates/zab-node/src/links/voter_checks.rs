@@ -105,7 +105,7 @@ impl Links {
 
     /// A voter that has restarted may have new credentials, so it is checked at once.
     pub(super) fn recheck_restarted_voter(&mut self, handshake: &Handshake) {
-        let incarnation = handshake.process.as_ref().map(|it| it.incarnation);
+        let incarnation = Some(handshake.process.incarnation);
         if let Some(check) = self.voter_checks.get_mut(&handshake.hello.sender)
             && core::mem::replace(&mut check.incarnation, incarnation) != incarnation
             && check.link.is_none()

@@ -1,9 +1,7 @@
 //! Gives the links the members' current addresses, and reports those that do not answer.
 
 use super::dialling::host_and_port;
-use super::proposals::format_of;
 use super::{Node, Notice, StateMachine};
-use crate::links::Release;
 use alloc::vec::Vec;
 use zk_types::Membership;
 
@@ -20,13 +18,9 @@ impl<M: StateMachine> Node<M> {
 
     /// Call this when [`crate::Settings::members`] has changed.
     pub(super) fn check_addresses(&mut self) {
-        // Release 0.1.2 knows no callbacks, and would replace this node's link with the check's.
-        let may_have_peer_of_0_1_2 = self.format() <= format_of(Release::WithoutProcess);
-        if !may_have_peer_of_0_1_2 {
-            let voters = self.settings.members.keys().copied();
-            let others = voters.filter(|voter| *voter != self.settings.me);
-            self.links.check_addresses(self.now, others);
-        }
+        let voters = self.settings.members.keys().copied();
+        let others = voters.filter(|voter| *voter != self.settings.me);
+        self.links.check_addresses(self.now, others);
     }
 
     pub(super) fn report_unreachable_voters(&mut self) {

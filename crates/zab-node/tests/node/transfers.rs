@@ -31,7 +31,7 @@ fn links(me: u64) -> Links {
 }
 
 #[test]
-fn the_protocol_learns_from_the_handshake_whether_a_learner_reads_an_allowance() {
+fn a_link_has_the_version_of_its_learner() {
     let (mut learner, mut decoder) = (links(1), Decoder::new(PortKind::Quorum, 1_024));
     learner.dial_quorum(LinkId(1), ServerId(2));
     while let Some(effect) = learner.poll_effect() {
@@ -45,19 +45,22 @@ fn the_protocol_learns_from_the_handshake_whether_a_learner_reads_an_allowance()
     let Ok(Some(PeerFrame::Handshake(current))) = decoder.next_frame() else {
         panic!("expected a handshake");
     };
-    let mut earlier = current.clone();
-    earlier.reads_allowance = false;
-    for (handshake, expected) in [(current, true), (earlier, false)] {
+    for version in [10, 11] {
+        let mut handshake = current.clone();
+        handshake.version = version;
         let (mut leader, mut bytes) = (links(2), Vec::new());
         PeerFrame::Handshake(handshake).encode(&mut bytes);
         leader.on_accepted(NOW, accepted_link(1), PeerPort::Quorum);
         leader.on_bytes(NOW, accepted_link(1), &bytes);
         // No other process answers the callback.
         leader.on_timeout(leader.next_deadline().unwrap());
-        let mut effects = from_fn(|| leader.poll_effect());
-        assert!(effects.any(|it| matches!(it, Effect::Zab(Input::Accepted { .. }))));
-        let is_it = |it| matches!(it, Effect::Zab(Input::LearnerReadsAllowance { .. }));
-        assert_eq!(effects.any(is_it), expected);
+        let accepted = from_fn(|| leader.poll_effect()).find_map(|effect| {
+            let Effect::Zab(Input::Accepted { link, .. }) = effect else {
+                return None;
+            };
+            Some(link)
+        });
+        assert_eq!(leader.peer_version(accepted.unwrap()), Some(version));
     }
 }
 

@@ -126,10 +126,6 @@ impl Host {
             .check_verdict(self.index, &zab, is_whole, has_read_failed)?;
         replica.hooks().record_applied();
         replica.hooks().record_lease_steps();
-        if self.process % 2 == 1 && cx.settings.earlier_handshakes.contains(&(self.index + 1)) {
-            self.records.end();
-            replica.hooks().use_previous_handshake();
-        }
         self.loaded_from = text::recovered_files(&replica, &self.disk);
         self.charged_work = replica.work();
         self.replica = Some(replica);

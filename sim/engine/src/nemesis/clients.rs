@@ -144,14 +144,16 @@ pub(super) fn apply(
         Fault::MisbehavingClient { key } => workload.misbehaving.launch(key, net),
         Fault::Probes { key } => {
             workload.probes.launch(key, &cx.env.settings, net);
-            workload.hostile.intrude(key, net);
+            workload.hostile.intrude(key, &cx.ensemble.hosts, net);
             workload
                 .misbehaving
                 .test_a_limit(key, &cx.env.settings, net);
         }
         Fault::MalformedTraffic { key } => {
             let is_bootstrapped = cx.ensemble.oracles.is_bootstrapped();
-            workload.hostile.launch(key, is_bootstrapped, net);
+            workload
+                .hostile
+                .launch(key, is_bootstrapped, &cx.ensemble.hosts, net);
         }
         _ => unreachable!("no arm applies `{fault}`"),
     }

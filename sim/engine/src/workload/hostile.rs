@@ -4,6 +4,7 @@ mod impostor;
 mod intruder;
 
 use self::intruder::Attempt;
+use crate::host::Host;
 use crate::net::Net;
 use sim_core::internal::{ConnNumber, Node, Port, Rng, Side, SocketEvent, SocketIo};
 use sim_model::collections::SortedMap;
@@ -43,14 +44,20 @@ impl Hostile {
 
     /// Connects to a random port, and sends malformed bytes. `is_bootstrapped` says whether the
     /// ensemble has bootstrapped.
-    pub(crate) fn launch(&mut self, seed: u64, is_bootstrapped: bool, net: &mut Net) {
+    pub(crate) fn launch(
+        &mut self,
+        seed: u64,
+        is_bootstrapped: bool,
+        hosts: &[Host],
+        net: &mut Net,
+    ) {
         let mut draw = Draw {
             rng: Rng::new(seed, Stream::Action, 0),
         };
         let to = draw.rng.index(self.servers);
         let port = draw.rng.pick(&Port::ALL);
         let plan = Plan {
-            bytes: draw.malformed_bytes(port, to, self.servers, is_bootstrapped),
+            bytes: draw.malformed_bytes(port, to, hosts, is_bootstrapped),
             hangs_up: draw.rng.percent(50),
             attempt: None,
             received: Vec::new(),
@@ -60,7 +67,7 @@ impl Hostile {
     }
 
     /// Tries to join the ensemble without valid credentials, if servers require them.
-    pub(crate) fn intrude(&mut self, seed: u64, net: &mut Net) {
+    pub(crate) fn intrude(&mut self, seed: u64, hosts: &[Host], net: &mut Net) {
         let rng = &mut Rng::new(seed, Stream::Action, 4);
         for port in [Port::Election, Port::Quorum]
             .into_iter()
@@ -68,7 +75,7 @@ impl Hostile {
         {
             let to = rng.index(self.servers);
             let attempt = rng.percent(80).then(|| Attempt::draw(rng, to));
-            let handshake = || impostor::handshake(rng, port, to, self.servers);
+            let handshake = || impostor::handshake(rng, port, to, hosts);
             let plan = Plan {
                 bytes: attempt.as_ref().map_or_else(handshake, Attempt::first),
                 hangs_up: false,
@@ -134,7 +141,7 @@ impl Draw {
         &mut self,
         port: Port,
         to: usize,
-        servers: usize,
+        hosts: &[Host],
         is_bootstrapped: bool,
     ) -> Vec<u8> {
         let mut bytes = Vec::new();
@@ -167,7 +174,7 @@ impl Draw {
                         &mut self.rng,
                         port,
                         to,
-                        servers,
+                        hosts,
                         is_bootstrapped,
                     );
                 }

@@ -131,11 +131,9 @@ fn ask_peers(ensemble: &mut Ensemble, shown: &mut Shown) {
     decoder.push(ensemble.sent_to_leader(SUBJECT));
     for number in 0..3 {
         let mut frame = decoder.next_frame().expect("a frame").expect("it is whole");
-        if let PeerFrame::Handshake(handshake) = &mut frame
-            && let Some(process) = &mut handshake.process
-        {
+        if let PeerFrame::Handshake(handshake) = &mut frame {
             // Each start draws a new one.
-            process.incarnation = 0;
+            handshake.process.incarnation = 0;
         }
         shown.note(&format!("frame {number}"), frame);
     }

@@ -2,7 +2,7 @@
 
 use super::*;
 use Admission::{Admit, AdmitForNow, Answer, DropAbandoned, DropReplaced, Hold, Refuse};
-use quorum_proto::{Hello, Process};
+use quorum_proto::Hello;
 use zab_core::Conflict;
 
 const ME: ServerId = ServerId(1);
@@ -11,7 +11,6 @@ const MEMBERS_VERSION: u64 = 7;
 
 fn for_every_input(check: impl Fn(&Handshake, &View<'_>, &Admission) -> bool) {
     for claim in [
-        Claim::Unstated,
         Claim::Admitted,
         Claim::New(Contest::None),
         Claim::New(Contest::Connected),
@@ -31,10 +30,8 @@ fn for_every_input(check: impl Fn(&Handshake, &View<'_>, &Admission) -> bool) {
                     PortKind::Election
                 },
             });
-            handshake.members_version = Some(MEMBERS_VERSION + u64::from(bit(3)));
-            if claim != Claim::Unstated {
-                handshake.process.insert(Process::default()).is_callback = bit(4);
-            }
+            handshake.members_version = MEMBERS_VERSION + u64::from(bit(3));
+            handshake.process.is_callback = bit(4);
             let view = View {
                 me: ME,
                 observes: bit(5),
@@ -74,7 +71,7 @@ fn takes_part(admission: &Admission) -> bool {
 
 /// Whether the sender wants to take part, and has not lost a callback with this link.
 fn applies(handshake: &Handshake, view: &View<'_>) -> bool {
-    !is_callback(handshake) && !matches!(view.claim, Claim::Lost | Claim::Replaced)
+    !handshake.process.is_callback && !matches!(view.claim, Claim::Lost | Claim::Replaced)
 }
 
 /// Whether it is also another server of this history, which has dialled the right address.
@@ -103,7 +100,6 @@ fn no_second_process_for_one_id_takes_part() {
     for_every_input(|handshake, view, admission| {
         let is_only_process = match view.claim {
             Claim::Admitted => true,
-            Claim::Unstated => view.moved_from.is_none(),
             Claim::New(contest) => contest == Contest::None && !view.is_member && !view.is_voter,
             Claim::Lost | Claim::Replaced => false,
         };
@@ -120,7 +116,9 @@ fn a_link_that_is_misdirected_or_abandoned_takes_no_part() {
 
 #[test]
 fn every_callback_is_answered_and_nothing_else() {
-    for_every_input(|handshake, _, admission| (*admission == Answer) == is_callback(handshake));
+    for_every_input(|handshake, _, admission| {
+        (*admission == Answer) == handshake.process.is_callback
+    });
 }
 
 #[test]
@@ -143,7 +141,7 @@ fn a_server_without_a_vote_uses_the_election_port_of_a_voter_only_to_send_newer_
     for_every_input(|handshake, view, admission| {
         let is_election = handshake.hello.port == PortKind::Election;
         let is_unknown = is_election && !view.is_voter && !(view.observes && view.is_member);
-        let may_send = view.admits_non_members && handshake.members_version > Some(MEMBERS_VERSION);
+        let may_send = view.admits_non_members && handshake.members_version > MEMBERS_VERSION;
         !takes_part(admission)
             || (*admission == AdmitForNow) == is_unknown && (!is_unknown || may_send)
     });

@@ -5,7 +5,11 @@
 //! protocol does not tolerate Byzantine members. Nor does the impostor claim to be a member before
 //! the bootstrap, because bootstrapping servers wait for members.
 
+use crate::host::Host;
+use quorum_proto::{Handshake, Hello, PeerFrame, PortKind, Process};
 use sim_core::internal::{Port, Rng};
+use zab_core::DiskMark;
+use zk_types::ServerId;
 
 /// Higher than any epoch that a run reaches.
 const EPOCH_TOO_HIGH: u64 = 0x7fff_ffff;
@@ -36,12 +40,12 @@ pub(super) fn misplaced_messages(
     rng: &mut Rng,
     port: Port,
     to: usize,
-    servers: usize,
+    hosts: &[Host],
     is_bootstrapped: bool,
 ) -> Vec<u8> {
     // The voter state: 0 for a fresh server, 1 for a member.
     let standing = u64::from(is_bootstrapped);
-    let mut bytes = handshake(rng, port, to, servers);
+    let mut bytes = handshake(rng, port, to, hosts);
     match rng.below(5) {
         0 => push_message(&mut bytes, rng.pick(&MISPLACED)),
         1 => {
@@ -59,23 +63,38 @@ pub(super) fn misplaced_messages(
     bytes
 }
 
-/// The first frame of a connection, which claims to come from a server other than `to`.
-pub(super) fn handshake(rng: &mut Rng, port: Port, to: usize, servers: usize) -> Vec<u8> {
-    let sender = (to + 1 + rng.index(servers.max(2) - 1)) % servers.max(2) + 1;
+/// The first frame of a connection, which claims to come from a server other than `to`. It copies
+/// the process of that server if that runs, because a callback would expose any other.
+pub(super) fn handshake(rng: &mut Rng, port: Port, to: usize, hosts: &[Host]) -> Vec<u8> {
+    let servers = hosts.len().max(2);
+    let from = (to + 1 + rng.index(servers - 1)) % servers;
+    let id = |index: usize| ServerId(u64::try_from(index + 1).expect("few servers"));
+    let port = if port == Port::Election {
+        PortKind::Election
+    } else {
+        PortKind::Quorum
+    };
+    let hello = Hello {
+        sender: id(from),
+        storage: 0,
+        recipient: id(to),
+        port,
+    };
+    let stated =
+        |from: usize, to| Some(hosts.get(from)?.replica()?.links().handshake(id(to), port));
+    let mut handshake = stated(from, to).unwrap_or_else(|| {
+        // It agrees with the receiver about the members. A full list of checksums neither confirms
+        // nor disputes an address.
+        let mut handshake = stated(to, from).unwrap_or_else(|| Handshake::new(hello));
+        handshake.process = Process::default();
+        handshake.process.configured = vec![[0; 4]; 32];
+        handshake
+    });
+    (handshake.hello, handshake.mark) = (hello, DiskMark::None);
+    handshake.history.clear();
     let mut bytes = Vec::new();
-    push_frame(&mut bytes, &forged_handshake(port, sender, to + 1));
+    PeerFrame::Handshake(handshake).encode(&mut bytes);
     bytes
-}
-
-fn forged_handshake(port: Port, sender: usize, to: usize) -> Vec<u8> {
-    let id = |server: usize| u64::try_from(server).expect("few servers").to_be_bytes();
-    let mut payload = vec![1];
-    payload.extend_from_slice(b"VIVP");
-    payload.extend_from_slice(&[0, 1, if port == Port::Election { 1 } else { 2 }, 0]);
-    payload.extend_from_slice(&id(sender));
-    payload.extend_from_slice(&[0; 8]);
-    payload.extend_from_slice(&id(to));
-    payload
 }
 
 /// Appends a message frame that holds `numbers` as varints.

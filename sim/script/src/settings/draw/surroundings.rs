@@ -1,4 +1,4 @@
-//! Draws what differs between real networks, peers, clients, Kerberos libraries and operators.
+//! Draws what differs between real networks, clients, Kerberos libraries and operators.
 
 use super::substream::Substream;
 use crate::options::Profile;
@@ -10,10 +10,6 @@ impl Settings {
     pub(super) fn add_surroundings(&mut self, seed: u64, profile: Profile) {
         let rng = &mut Substream::Surroundings.rng(seed);
         self.net.backs_off = rng.percent(40);
-        // Without the allowance, a snapshot cannot fill the long links of `degraded`.
-        if rng.percent(20) && self.degraded.is_none() {
-            self.earlier_handshakes = (1..=self.servers).filter(|_| rng.percent(50)).collect();
-        }
         let has_kerberos = self.peer_auth == PeerAuth::Ticket || self.policy.has_kerberos;
         if rng.percent(60) && has_kerberos && !self.is_fault_free() {
             self.kerberos_delay = rng.log_uniform(self.tick / 10, 4 * self.tick + 10 * SECOND);
