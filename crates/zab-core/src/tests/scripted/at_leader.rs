@@ -329,7 +329,8 @@ pub(super) fn offering_snapshot() -> Machine {
     machine.take_outputs();
     machine.recv(link(3), ack_epoch(&[], true));
     let (id, meta) = snapshot();
-    assert_eq!(machine.messages(), [Message::Snap { id, meta }]);
+    let allowance = Message::SnapAllowance { requests: 32 };
+    assert_eq!(machine.messages(), [allowance, Message::Snap { id, meta }]);
     machine
 }
 
@@ -390,6 +391,10 @@ fn chunk_requests_are_limited_in_range_and_number() {
     let lengths =
         select!(machine.take_outputs(), Output::ReadSnapshot { bytes_max, .. } => bytes_max);
     assert_eq!(lengths, [16, 10]);
+    for _ in 2..32 {
+        machine.recv(link(3), want(id, 16));
+    }
+    assert_eq!(machine.closed(), []);
     assert_rejected(&machine, 3, std::vec![want(id, 16)]);
 }
 

@@ -242,6 +242,7 @@ fn a_leader_with_a_stalled_disk_steps_down_sooner_if_that_holds_up_delivery() {
         let mut machine = elected(Settings {
             delivers_ahead_of_disk,
             learner_backlog_bytes_max: 1_000,
+            failover_timeout: None,
             ..shipped(1, 3)
         });
         join(&mut machine, 2);
