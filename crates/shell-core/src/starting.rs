@@ -95,7 +95,7 @@ impl ServerSettings {
             left = left.saturating_sub(1);
             match BoundPort::bind(which, address) {
                 Err(error) if error.is_in_use() && left > 0 => {
-                    self.report(ServerEvent::PortInUse(error));
+                    self.report(&ServerEvent::PortInUse(error));
                     #[expect(clippy::disallowed_methods, reason = "there is no event to wait for")]
                     std::thread::sleep(PORT_AGAIN);
                 }
@@ -113,18 +113,18 @@ impl ServerSettings {
     pub fn recover(&mut self) -> Result<Recovered, SpawnError> {
         self.derive();
         for (port, accepts) in mem::take(&mut self.unreported_ports) {
-            self.report(ServerEvent::Port(port, accepts));
+            self.report(&ServerEvent::Port(port, accepts));
         }
         #[cfg(feature = "tls")]
         for warning in self.tls_warnings() {
-            self.report(ServerEvent::UnsafeTls(warning));
+            self.report(&ServerEvent::UnsafeTls(warning));
         }
         let (mut replica, record) = (self.replica.clone(), self.record.clone());
         if !self.keeps_seed {
             mix_in_randomness(&mut replica.config);
         }
         let directories = self.directories.clone();
-        let disk = claim_disk(&directories, &mut |event| self.report(event))?;
+        let disk = claim_disk(&directories, &mut |event| self.report(&event))?;
         let stored = self
             .stored_history
             .insert(address_history::read(&directories));
@@ -132,7 +132,7 @@ impl ServerSettings {
             replica.address_history.clone_from(stored);
         }
         recover_replica(replica, disk, &directories, record.as_ref(), &mut |event| {
-            self.report(event);
+            self.report(&event);
         })
     }
 }

@@ -145,7 +145,20 @@ impl Command {
             | Command::Top(TopArguments { session, .. })
             | Command::Members(MembersArguments { session, .. })
             | Command::Migrate(MigrateArguments { session, .. }) => Some(session),
-            _ => None,
+            Command::Serve(_)
+            | Command::Refound(_)
+            | Command::Dev(_)
+            | Command::Version
+            | Command::Import(_)
+            | Command::Export(_)
+            | Command::Inspect(_)
+            | Command::Certs(_)
+            | Command::Backup(_)
+            | Command::Restore(_)
+            | Command::Init(_)
+            | Command::Testbed(_)
+            | Command::Completions(_)
+            | Command::Man(_) => None,
         }
     }
 }
