@@ -64,7 +64,6 @@ fn example(knob: &str) -> String {
         "failover_timeout" | "scrub_interval" | "undo_window" | "probes" | "adversary"
         | "turn_budget" => "100000",
         "weights" => "[2,1,1]",
-        "earlier_handshakes" => "[0]",
         "memory_limits" => "[1048576,1048576,1048576]",
         "faults" => r#"[["process-crash",10]]"#,
         "targets" => r#"["bootstrap"]"#,

@@ -23,8 +23,9 @@ const RENAMED_KNOBS: Renames = &[
     ("together", "grouped_faults_percent"),
 ];
 
-/// Knobs that only steered the draws of a seed, and so had no effect on a scenario.
-const REMOVED_KNOBS: &[&str] = &["faults_least", "ops_least"];
+/// Knobs that are ignored: they imitated peers that can no longer connect, or only steered the
+/// draws of a seed.
+const REMOVED_KNOBS: &[&str] = &["earlier_handshakes", "faults_least", "ops_least"];
 
 const RENAMED_KINDS: Renames = &[
     ("rot", "bit-flip"),

@@ -74,7 +74,6 @@ impl Default for Settings {
             session_targets: Vec::new(),
             watch_batch: None,
             strikes_edges: false,
-            earlier_handshakes: Vec::new(),
             kerberos_delay: 0,
             ends_with_reconfig: false,
             fault_interval: 1_000_000,

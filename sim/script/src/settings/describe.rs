@@ -54,7 +54,6 @@ impl Settings {
             (self.read_only == ReadOnly::On, "read-only mode"),
             (has_peer_auth, "peer authentication"),
             (self.kerberos_delay > 0, "late Kerberos answers"),
-            (!self.earlier_handshakes.is_empty(), "earlier handshakes"),
             (self.net.backs_off, "TCP back-off"),
             (self.requires_auth, "required authentication"),
             (self.lock_holders > 0, "lock holders"),
