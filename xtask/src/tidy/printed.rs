@@ -1,4 +1,4 @@
-//! Checks that the pages and headings that programs name exist: those of the releases, which
+//! Checks that the pages and headings that programs name exist: those of the latest release, which
 //! `printed.txt` lists, and those in today's sources.
 
 use super::Findings;

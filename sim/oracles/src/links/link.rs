@@ -41,8 +41,6 @@ pub(super) struct Link {
     pub(super) is_learner: bool,
     pub(super) closed_by: Option<ClosedBy>,
     reader: Reader,
-    /// The version of the learner's handshake.
-    pub(super) version: u16,
     /// Why the first illegal message among the last bytes is so, if the link shows that.
     pub(super) flaw: Option<String>,
     /// The last record of each epoch, as the learner reported them.
@@ -189,7 +187,6 @@ impl Link {
                     self.read_at = now;
                 }
             }
-            PeerMessage::Handshake { version, .. } => self.version = version,
             PeerMessage::AckEpoch { ref segments, .. } => self.await_plan(segments, now),
             PeerMessage::SnapDone { last } => self.await_plan(&[last], now),
             PeerMessage::Trunc { to } => self.sent = to,
@@ -238,7 +235,8 @@ impl Link {
             PeerMessage::SyncDone { serial } => self.syncs.retain(|sync| sync.serial != serial),
             PeerMessage::Heartbeat { .. } => self.heartbeat_at = Some(now),
             PeerMessage::Readmitted => self.is_readmitted = true,
-            PeerMessage::Notification(_)
+            PeerMessage::Handshake { .. }
+            | PeerMessage::Notification(_)
             | PeerMessage::Sync { .. }
             | PeerMessage::App { .. }
             | PeerMessage::SnapAllowance

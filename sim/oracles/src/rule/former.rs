@@ -13,6 +13,7 @@ pub(super) const FORMER_TITLES: &[(&str, Rule)] = &[
     ("S33 promise", Rule::Abstention),
     ("S33 election", Rule::ElectionQuorum),
     ("S33 observer", Rule::ObserverStream),
+    ("S56 known messages", Rule::LegalMessages),
     ("a server never panics", Rule::NoServerPanic),
     ("S40 end", Rule::Termination),
     (
