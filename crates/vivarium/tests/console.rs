@@ -270,9 +270,10 @@ async fn the_super_user_sheds_connections_and_their_sessions_stay() {
     let before = connections();
     assert_eq!(shed(SUPER, r#"{"percentage": 0}"#), 200);
     assert_eq!(connections().as_array().unwrap().len(), 1);
-    // The client cannot reconnect while this thread is busy.
     assert_eq!(shed(SUPER, r#"{"percentage": 100}"#), 200);
-    assert_eq!(connections().as_array().unwrap().len(), 0);
+    // The client may already have reconnected, from another port.
+    let address = |connections: &serde_json::Value| connections[0]["remote_socket_address"].clone();
+    assert_ne!(address(&connections()), address(&before));
     while client.exists("/").await.is_err() {}
     assert_eq!(connections()[0]["session_id"], before[0]["session_id"]);
     server.stop();

@@ -41,7 +41,7 @@ pub(crate) fn restore(
         let replica = ensemble.replicas().nth(index).expect("it runs");
         restoration.look(replica.tree(), 3);
     }
-    let steps = restoration.take().unwrap();
+    let steps = restoration.take().expect("the backup is valid");
     ensemble.restore(index, steps)
 }
 

@@ -1,8 +1,8 @@
 //! Reads what a recovery would find, for a check that must change no file.
 
 use super::access::Access;
-use super::{Loss, RecoveryError, verdict};
-use crate::{Disk, Repair, SnapshotSink, Wal, WalConfig};
+use super::{RecoveryError, verdict};
+use crate::{Disk, Loss, Repair, SnapshotSink, Wal, WalConfig};
 use alloc::vec::Vec;
 use zk_types::{Record, ServerId, Standing};
 
