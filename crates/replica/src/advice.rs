@@ -80,14 +80,12 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
              to a safe place; correct any other error, and repeat the command. Then start all servers",
             servers(intact)
         ),
-        Need::StandaloneRun { servers: voters } => format!(
-            "too few servers have a vote, because some have run standalone, and the newest writes may be on those. Stop \
-             all servers. Start {} once with only its own `server.N` line and `standaloneEnabled=true`, and let no \
-             client write. Then undo that edit, and start all servers: they continue from the most recent data",
-            match voters.len() {
-                1 => servers(voters),
-                _ => format!("each of {}", servers(voters)),
-            }
+        Need::FormerVoters { servers: missing } => format!(
+            "its `server.N` lines name other voters than its data does, and more than half of the former voters must \
+             take part in such a change, so it waits for {}. If the new lines list them as voters, restart them with \
+             those lines. Otherwise put the former lines back, and remove fewer voters at a time. To go on without \
+             them, stop them for good, stop this server, and run `vivarium refound zoo.cfg`, which keeps its data and sessions",
+            servers(missing)
         ),
         Need::Election => "enough servers are reachable on their election ports, but no leader is established; check that \
              they can reach each other's quorum ports, and look for faults in the network, slow disks or errors in their logs"

@@ -23,20 +23,21 @@ pub fn refound(arguments: &RefoundArguments, log: Log) -> Result<(), ServeError>
     let me = config.replica.me;
     let others = config.servers.iter().filter(|line| line.id != me);
     let others: Vec<String> = others.map(|line| line.id.to_string()).collect();
-    if others.is_empty() {
-        return Err(ServeError::Arguments(format!(
-            "{} lists no other server: add a server.N line for every server of the new ensemble; if this \
-             is the only one, and no other has newer data, pass --accept-data-loss",
-            arguments.file
-        )));
-    }
     on_disk(&configured, log, Wal::refound)?;
-    log.info(format_args!(
-        "the data of server {me} can begin a new ensemble: run `vivarium refound` on the servers {} too; where \
-         it reports that data is missing or lost, move everything except myid out of the data directories to a \
-         safe place; then start all servers; the ensemble serves clients as soon as every server runs",
-        others.join(", ")
-    ));
+    if others.is_empty() {
+        log.info(format_args!(
+            "server {me} can now serve its data alone, because {} lists no other server; keep its former peers \
+             stopped, and empty their data directories before you list them again",
+            arguments.file
+        ));
+    } else {
+        log.info(format_args!(
+            "the data of server {me} can begin a new ensemble: run `vivarium refound` on the servers {} too; where \
+             it reports that data is missing or lost, move everything except myid out of the data directories to a \
+             safe place; then start all servers; the ensemble serves clients as soon as every server runs",
+            others.join(", ")
+        ));
+    }
     log.warn(TAKE_A_BACKUP);
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! What recovery tells whoever decides how a server starts, and the answers that it accepts.
 
-use zk_types::{Epoch, Record, Standing};
+use zk_types::{Epoch, Promise, Record};
 
 /// What the files show, for [`crate::SnapshotSink::opening`].
 #[derive(Debug)]
@@ -8,8 +8,8 @@ use zk_types::{Epoch, Record, Standing};
 pub struct Evidence<'a> {
     /// The worst that is lost; `None` if the files are whole.
     pub loss: Option<Loss>,
-    /// The stored voter state, if the promise can be read.
-    pub standing: Option<Standing>,
+    /// The stored promise, if it can be read.
+    pub promise: Option<Promise>,
     /// Server only. See [`crate::Wal::run_standalone`].
     pub ran_standalone: bool,
     /// See [`crate::Wal::recovered_history`].

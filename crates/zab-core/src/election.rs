@@ -6,7 +6,7 @@
 use crate::message::{Notification, PeerState, Vote};
 use crate::quorum::Quorum;
 use crate::server_set::ServerSet;
-use crate::standing::counts_among;
+use crate::standing::{Electorate, counts_among};
 use alloc::collections::BTreeMap;
 use zk_types::{ServerId, Standing, mutant};
 
@@ -191,8 +191,10 @@ impl Election {
     }
 
     /// Evaluates the votes, without waiting for those of `unreachable`.
-    pub(crate) fn verdict(&self, quorum: &impl Quorum, unreachable: ServerSet) -> Verdict {
-        if let Some(verdict) = self.find_existing_leader(quorum) {
+    pub(crate) fn verdict(&self, quorum: &Electorate<'_>, unreachable: ServerSet) -> Verdict {
+        // An existing leader has had the former voters that it needed, perhaps without this server.
+        let former = &[];
+        if let Some(verdict) = self.find_existing_leader(&Electorate { former, ..*quorum }) {
             return verdict;
         }
         let Some(vote) = self.vote else {

@@ -66,6 +66,9 @@ pub enum Note {
     /// This server has met a member of an earlier ensemble. But now all voters are empty, so they
     /// begin a new history.
     StartedOver,
+    /// This server has rejoined with another disk since it last used this one. It has no vote until
+    /// a leader readmits it.
+    DiskReplaced,
     /// A server with another history has dialled this one, and was refused.
     Conflict {
         /// The other server.

@@ -25,6 +25,7 @@ pub(super) fn level(note: &Note) -> Level {
         | Note::LeaderSilent { .. }
         | Note::LeaderAbandoned { .. }
         | Note::StartedOver
+        | Note::DiskReplaced
         | Note::WritesLost { .. }
         | Note::Conflict { .. }
         | _ => Level::Warn,
@@ -85,6 +86,10 @@ pub(super) fn describe(f: &mut fmt::Formatter<'_>, note: &Note) -> fmt::Result {
             f,
             "is leaving leader {leader}, which is silent; if that server only paused, consider \
              raising vivarium.failoverTimeout"
+        ),
+        Note::DiskReplaced => f.write_str(
+            "this server has rejoined the ensemble with another volume since it last used this one, so this one lacks \
+             writes that it has acknowledged; it votes again once a leader has brought it up to date",
         ),
         Note::StartedOver => f.write_str(
             "is starting a new, empty ensemble: it has met a server of an earlier one, but now the \

@@ -85,7 +85,7 @@ pub(super) const REFOUND_HELP: &str = "\
 Example:
   vivarium refound zoo.cfg
 
-Use this command when a majority of the voters have lost their disks. Writes that only those disks held are gone. It also accepts another member's directories, such as one server's copy that was restored on all of them.
+Use this command when a majority of the voters have lost their disks, or to go on without voters that you have removed from zoo.cfg. Writes that only their disks held are gone. It also accepts another member's directories, such as one server's copy that was restored on all of them.
 
   1. Stop all servers.
   2. Run refound on each server that still has its data.

@@ -18,7 +18,7 @@ impl<E> Verdict<E> {
     ) -> Opening {
         let evidence = Evidence {
             loss: self.loss(access),
-            standing: self.promised.map(|(_, promise)| promise.standing),
+            promise: self.promised.map(|(_, promise)| promise),
             ran_standalone: self.ran_standalone,
             history: self.history.as_ref().map_or(&[], |(_, value)| value),
             records: &self.scanned.records,

@@ -120,7 +120,10 @@ pub(super) fn refound<D: Disk>(
 
 /// A promise far beyond `epoch`, later than any epoch that other servers can have accepted.
 fn later_promise(epoch: Epoch, standing: Standing) -> Promise {
-    let accepted = epoch.0.checked_add(EPOCHS_SKIPPED).map_or(epoch, Epoch);
+    let accepted = epoch
+        .0
+        .checked_add(Promise::EPOCHS_SKIPPED)
+        .map_or(epoch, Epoch);
     Promise { accepted, standing }
 }
 
@@ -197,8 +200,3 @@ pub(super) fn is_intact(standing: Standing) -> bool {
         Standing::Damaged | Standing::Amnesiac => false,
     }
 }
-
-/// Epochs that are skipped: more than the lost servers can have led since, even after a restore,
-/// which skips 10,000. In a reused epoch, clients would mistake new transactions for old ones with
-/// the same zxid.
-const EPOCHS_SKIPPED: u32 = 20_000;

@@ -21,9 +21,8 @@ pub struct Waiting {
 
 /// The condition for a waiting server to serve, or to vote.
 ///
-/// Only a ZooKeeper server reports [`StandaloneRun`](Self::StandaloneRun),
-/// [`Membership`](Self::Membership), [`Memory`](Self::Memory) and [`Migration`](Self::Migration). A
-/// [`crate::Node`] never does.
+/// Only a ZooKeeper server reports [`Membership`](Self::Membership), [`Memory`](Self::Memory) and
+/// [`Migration`](Self::Migration). A [`crate::Node`] never does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Need {
@@ -40,10 +39,10 @@ pub enum Need {
         /// The members with intact data.
         intact: Vec<ServerId>,
     },
-    /// Too few members have a vote, because the others ran standalone. Once the rest have done so
-    /// too, all continue from the most recent log.
-    StandaloneRun {
-        /// The members that still have a vote.
+    /// The member list has been edited, and too few of the voters that the data names take part.
+    /// To go on without them, see [`wal::Wal::refound`].
+    FormerVoters {
+        /// Those that are missing.
         servers: Vec<ServerId>,
     },
     /// An election: enough servers are reachable.
@@ -124,7 +123,7 @@ impl Need {
             Need::AllMembers => "all-members",
             Need::Majority { .. } => "quorum",
             Need::Refounding { .. } => "refound",
-            Need::StandaloneRun { .. } => "standalone",
+            Need::FormerVoters { .. } => "former-voters",
             Need::Election => "election",
             Need::Leader => "leader",
             Need::Disk { .. } => "disk",
@@ -157,7 +156,7 @@ impl Need {
             Need::Refounding {
                 intact: servers.clone(),
             },
-            Need::StandaloneRun {
+            Need::FormerVoters {
                 servers: servers.clone(),
             },
             Need::Election,

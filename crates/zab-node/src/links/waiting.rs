@@ -1,12 +1,10 @@
 //! Diagnoses why a server does not serve or has no vote, and schedules reports for the operator.
 
-use super::history::outline_in;
 use super::mesh::{REFUSAL_MAX, Refusal};
 use super::{LinkState, Links, Need, Waiting};
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
-use quorum_proto::Handshake;
 use zab_core::{
     Notification, PeerState, Phase, Quorum, QuorumRule, Role, ServerSet, Settings, Summary, Zab,
 };
@@ -31,8 +29,6 @@ pub(super) struct Wait {
     due: Instant,
     pause: Duration,
     last_heard: BTreeMap<ServerId, (Instant, Heard)>,
-    /// The voters whose last handshake showed a standalone run.
-    ran_standalone: BTreeSet<ServerId>,
 }
 
 /// A member's last word.
@@ -57,7 +53,6 @@ impl Wait {
             due: now + pause,
             pause,
             last_heard: BTreeMap::new(),
-            ran_standalone: BTreeSet::new(),
         }
     }
 }
@@ -115,18 +110,6 @@ impl Links {
     pub(super) fn note_heard(&mut self, now: Instant, from: ServerId, heard: Heard) {
         if self.mesh.contains_key(&from) {
             self.wait.last_heard.insert(from, (now, heard));
-        }
-    }
-
-    pub(super) fn note_standalone_run(&mut self, handshake: &Handshake) {
-        let voter = handshake.hello.sender;
-        let Some(theirs) = outline_in(handshake).filter(|_| self.mesh.contains_key(&voter)) else {
-            return;
-        };
-        if theirs.has_standalone_run() {
-            self.wait.ran_standalone.insert(voter);
-        } else {
-            self.wait.ran_standalone.remove(&voter);
         }
     }
 
@@ -193,7 +176,7 @@ impl Links {
             | Role::FollowingPrepare { .. }
             | Role::Following { .. } => {
                 let peers = self.peers(now);
-                let mut waiting = self.waiting_for(now, self.need(&peers, &own, zab.quorum()));
+                let mut waiting = self.waiting_for(now, self.need(&peers, &own, zab));
                 waiting.unreachable = peers.unreachable;
                 waiting
             }
@@ -235,7 +218,8 @@ impl Links {
 
     /// What a server without a link to a leader needs. A refusal is the reason only if the other
     /// peers cannot help.
-    fn need(&self, peers: &Peers, own: &Summary, quorum: &QuorumRule) -> Need {
+    fn need(&self, peers: &Peers, own: &Summary, zab: &Zab) -> Need {
+        let quorum = zab.quorum();
         let has_lost_vote = matches!(own.standing, Standing::Damaged | Standing::Amnesiac);
         if has_lost_vote && quorum.voters().iter().eq([self.me]) && peers.leader().is_none() {
             return Need::OtherVoters;
@@ -243,6 +227,20 @@ impl Links {
         let refusal = peers.refusal();
         if self.observes() {
             return refusal.unwrap_or(Need::Leader);
+        }
+        if !has_lost_vote
+            && peers.other_history.is_empty()
+            && peers
+                .leader()
+                .is_none_or(|it| !quorum.voters().contains(it))
+        {
+            // A peer that follows a leader of the former list takes no part in this election.
+            let looking = (peers.present.iter()).filter(|(_, it)| it.state == PeerState::Looking);
+            let looking = Vec::from_iter(looking.map(|(id, said)| (*id, said.standing)));
+            let servers = zab.missing_voters(&looking);
+            if !servers.is_empty() {
+                return Need::FormerVoters { servers };
+            }
         }
         if let Some(leader) = peers.leader().filter(|leader| *leader != self.me) {
             let is_refused = peers.refusing().any(|id| id == leader);
@@ -253,26 +251,8 @@ impl Links {
         let present: Vec<_> = present.chain([(self.me, own.standing)]).collect();
         let absent = peers.unreachable.iter().copied().chain(peers.refusing());
         let absent: Vec<_> = absent.collect();
-        let mut need = need_for_an_election(&present, &absent, quorum);
-        if let Need::Refounding { intact } = &need
-            && absent.is_empty()
-            && self.ran_standalone(&present)
-        {
-            let servers = intact.clone();
-            need = Need::StandaloneRun { servers };
-        }
+        let need = need_for_an_election(&present, &absent, quorum);
         refusal.filter(|_| need != Need::Election).unwrap_or(need)
-    }
-
-    /// Whether one of these voters ran standalone, and all could take part in a bootstrap. `refound`
-    /// would then not find the most recent log, because a standalone run takes a later epoch.
-    fn ran_standalone(&self, voters: &[(ServerId, Standing)]) -> bool {
-        let has_run = |id: &ServerId| match &self.outline {
-            Some(own) if *id == self.me => own.has_standalone_run(),
-            Some(_) | None => self.wait.ran_standalone.contains(id),
-        };
-        let mut others = voters.iter().filter(|(_, it)| *it != Standing::Member);
-        others.clone().all(|(_, it)| *it == Standing::Fresh) && others.any(|(id, _)| has_run(id))
     }
 }
 

@@ -1,10 +1,11 @@
 //! Recovers the log, and collects what its files show for the decision in `start.rs`.
 
-use super::start::{Files, Listed, Logged, Run, Start, decide};
+use super::start::{Files, Listed, Logged, Run, Start, Voted, decide};
 use super::{Loader, history};
+use alloc::collections::BTreeSet;
 use wal::{Evidence, Opening, Refused, SnapshotSink};
-use zab_core::ConfigRecord;
-use zk_types::{Membership, Record, RecordBody, ServerId, SnapshotMeta, mutant};
+use zab_core::{ConfigRecord, History};
+use zk_types::{Membership, Promise, Record, RecordBody, ServerId, SnapshotMeta, mutant};
 
 /// A loader that also tells recovery what to do with the files.
 pub(super) struct Deciding<'l> {
@@ -15,6 +16,8 @@ pub(super) struct Deciding<'l> {
     pub(super) start: Start,
     /// See [`super::Store::former_members`].
     pub(super) former_members: Option<Membership>,
+    /// The other voters that the log names, if the server lists none and must wait for them.
+    pub(super) unlisted_voters: BTreeSet<ServerId>,
 }
 
 impl SnapshotSink for Deciding<'_> {
@@ -35,7 +38,11 @@ impl SnapshotSink for Deciding<'_> {
     }
 
     fn opening(&mut self, evidence: &Evidence<'_>) -> Option<Opening> {
-        self.start = decide(self.files(evidence), self.listed);
+        let files = self.files(evidence);
+        self.start = decide(files, self.listed);
+        if self.listed == Listed::Nobody && files.voted == Voted::WithOthers {
+            self.unlisted_voters = self.other_logged_voters(evidence.records);
+        }
         Some(if self.start == Start::Refused {
             Opening::Refused
         } else if self.start == Start::WithoutFiles {
@@ -52,7 +59,8 @@ impl Deciding<'_> {
         let history = history::decode(evidence.history);
         Files {
             loss: evidence.loss,
-            standing: evidence.standing,
+            standing: evidence.promise.map(|promise| promise.standing),
+            voted: self.voted(&history, evidence),
             ran_standalone: evidence.ran_standalone,
             run: match history.has_standalone_run() {
                 false => Run::None,
@@ -69,18 +77,49 @@ impl Deciding<'_> {
         }
     }
 
+    fn voted(&self, history: &History, evidence: &Evidence<'_>) -> Voted {
+        let is_refounded = |it: Promise| it.is_refounded_since(history.ballot());
+        let has_left = evidence.ran_standalone || history.has_standalone_run();
+        if has_left || evidence.promise.is_some_and(is_refounded) {
+            return Voted::Unknown;
+        }
+        let records = evidence.records;
+        if !self.other_logged_voters(records).is_empty() {
+            Voted::WithOthers
+        } else if self.committed_members(records).is_some() {
+            Voted::Unknown
+        } else if history.voters().any(|id| id != self.me) {
+            Voted::WithOthers
+        } else if history.voters().next().is_some() {
+            Voted::Alone
+        } else {
+            Voted::Unknown
+        }
+    }
+
+    /// Of the members in force, and of those that are proposed.
+    fn other_logged_voters(&self, log: &[Record]) -> BTreeSet<ServerId> {
+        let lists = [self.committed_members(log), self.newest_members(log.iter())];
+        let voters = lists.iter().flatten().flat_map(Membership::voters);
+        (voters.map(|(id, _)| id).filter(|id| *id != self.me)).collect()
+    }
+
+    fn committed_members(&self, log: &[Record]) -> Option<Membership> {
+        let committed = log.iter().map(|record| record.committed_upto).max();
+        self.newest_members(log.iter().filter(|it| Some(it.zxid) <= committed))
+    }
+
     /// A proposed list must not take the place of the configured one: the server would count only
     /// its quorums, although it may never be committed. A server that was the only voter is safe,
     /// because the others can have a leader without it only after that commit.
     fn former_members(&self, log: &[Record]) -> Option<Membership> {
-        let committed = log.iter().map(|record| record.committed_upto).max();
         let needs_commit = self.listed == Listed::OtherVoters;
         mutant!("proposed-members-replace-the-listed", needs_commit = false);
-        let records = log
-            .iter()
-            .filter(|it| !needs_commit || Some(it.zxid) <= committed);
-        self.newest_members(records)
-            .filter(|it| self.adds_voters(it))
+        let members = match needs_commit {
+            true => self.committed_members(log),
+            false => self.newest_members(log.iter()),
+        };
+        members.filter(|it| self.adds_voters(it))
     }
 
     fn newest_members<'r>(&self, log: impl Iterator<Item = &'r Record>) -> Option<Membership> {

@@ -30,6 +30,17 @@ pub(super) enum Logged {
     OtherVoters,
 }
 
+/// The voters that the data remembers, whether or not a record names them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Voted {
+    /// No list is known that an edit could contradict: the data was always standalone, was left
+    /// alone by a reconfiguration, was refounded, or comes from 0.1.12 or earlier.
+    Unknown,
+    /// An edit has left this server as the only voter.
+    Alone,
+    WithOthers,
+}
+
 /// Whether the data comes from a standalone run that no ensemble has adopted or replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Run {
@@ -48,6 +59,7 @@ pub(super) struct Files {
     pub(super) ran_standalone: bool,
     pub(super) run: Run,
     pub(super) logged: Logged,
+    pub(super) voted: Voted,
     /// Whether an ensemble's history names an epoch that the log has not reached.
     pub(super) lacks_an_epoch: bool,
 }
@@ -64,6 +76,9 @@ pub enum Start {
     WithoutVote,
     /// From its files, as a fresh server or a member.
     InEnsemble,
+    /// It was the only voter of an ensemble, and now lists others. It is fresh again, so that it can
+    /// bootstrap an ensemble with empty servers. If it meets a member, it keeps its vote.
+    Growing,
     /// It leads by itself.
     Standalone {
         /// Whether its promise says that it did so before.
@@ -84,6 +99,7 @@ pub(super) fn decide(files: Files, listed: Listed) -> Start {
         ran_standalone,
         run,
         logged,
+        voted,
         lacks_an_epoch,
     } = files;
     mutant!("partial-log-needs-no-promise", lacks_an_epoch = false);
@@ -92,7 +108,8 @@ pub(super) fn decide(files: Files, listed: Listed) -> Start {
     // voters. Scenario: `a-promise-is-lost-where-only-the-log-names-voters`.
     let logs_other_voters = logged == Logged::OtherVoters;
     mutant!("logged-voters-ignored", logs_other_voters = false);
-    let is_alone = is_apart || listed != Listed::OtherVoters && !logs_other_voters;
+    let has_peers = logs_other_voters || voted == Voted::WithOthers && logged == Logged::Nobody;
+    let is_alone = is_apart || listed != Listed::OtherVoters && !has_peers;
     let was_member = match logged {
         Logged::Nobody => !matches!(standing, None | Some(Standing::Fresh)),
         Logged::NoOtherVoter => false,
@@ -103,6 +120,8 @@ pub(super) fn decide(files: Files, listed: Listed) -> Start {
         // No quorum ever had a standalone run's writes, so only an operator may give them up.
         Some(_) if !is_alone && run == Run::WithWrites => return Start::Refused,
         Some(_) if !is_alone => return Start::WithoutFiles,
+        // Other servers rely on the lost promise, although none is listed.
+        Some(_) if listed == Listed::Nobody && voted == Voted::WithOthers => return Start::Refused,
         // The lost promise may have said that this server has only a part of a leader's log.
         Some(Loss::Promise) if is_apart || !lacks_an_epoch => {}
         // A sole voter would draw a new history id, and its observers would reject it for good.
@@ -122,8 +141,16 @@ pub(super) fn decide(files: Files, listed: Listed) -> Start {
     let has_run = run != Run::None && standing != Some(Standing::Fresh) && is_unlogged;
     let was_standalone = ran_standalone;
     mutant!("standalone-stays-a-member", was_standalone = false);
-    if listed == Listed::Nobody || listed == Listed::Itself && is_unlogged {
+    // A member stays one without its list, and the protocol decides whether it may lead. Otherwise:
+    // 1. A template drops the `server.N` lines of one server, which restarts.
+    // 2. It serves alone, beside the real leader, and both sides acknowledge writes.
+    let is_member = voted != Voted::Unknown;
+    mutant!("member-without-its-list-serves", is_member = false);
+    let asks = listed == Listed::Nobody || listed == Listed::Itself && is_unlogged;
+    if asks && !is_member {
         Start::Standalone { ran_standalone }
+    } else if voted == Voted::Alone && listed == Listed::OtherVoters {
+        Start::Growing
     } else if was_standalone || has_run {
         Start::AfterStandalone { ran_standalone }
     } else {
@@ -151,6 +178,9 @@ impl Start {
         protocol.runs_standalone = matches!(self, Start::Standalone { .. });
         if let Start::AfterStandalone { .. } = self {
             (protocol.ran_standalone, promise.standing) = (true, Standing::Fresh);
+        }
+        if self == Start::Growing {
+            promise.standing = Standing::Fresh;
         }
     }
 }

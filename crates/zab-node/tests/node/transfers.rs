@@ -4,7 +4,7 @@ use auth::PeerAuthRules;
 use quorum_proto::{Decoder, PeerFrame, PortKind};
 use std::iter::from_fn;
 use wal::{Refused, Repair, SnapshotSink, WalConfig};
-use zab_core::io::{Input, Output};
+use zab_core::io::{Input, Message, Output};
 use zab_core::{ChaCha8Rng, Ensemble, History, Membership, SeedableRng, Settings};
 use zab_node::links::{Effect, Links};
 use zab_node::store::{Loader, SnapshotPolicy, SnapshotSource, Store};
@@ -31,7 +31,7 @@ fn links(me: u64) -> Links {
 }
 
 #[test]
-fn a_link_has_the_version_of_its_learner() {
+fn a_learner_of_version_10_is_sent_no_voters() {
     let (mut learner, mut decoder) = (links(1), Decoder::new(PortKind::Quorum, 1_024));
     learner.dial_quorum(LinkId(1), ServerId(2));
     while let Some(effect) = learner.poll_effect() {
@@ -45,7 +45,8 @@ fn a_link_has_the_version_of_its_learner() {
     let Ok(Some(PeerFrame::Handshake(current))) = decoder.next_frame() else {
         panic!("expected a handshake");
     };
-    for version in [10, 11] {
+    // The frame has a length, a kind and a checksum. Each empty field of the history takes a byte.
+    for (version, fields) in [(10, 3), (11, 5)] {
         let mut handshake = current.clone();
         handshake.version = version;
         let (mut leader, mut bytes) = (links(2), Vec::new());
@@ -60,7 +61,16 @@ fn a_link_has_the_version_of_its_learner() {
             };
             Some(link)
         });
-        assert_eq!(leader.peer_version(accepted.unwrap()), Some(version));
+        let history = History::default();
+        leader.send(accepted.unwrap(), Message::History { history });
+        leader.flush();
+        let sent = from_fn(|| leader.poll_effect()).find_map(|effect| {
+            let Effect::Send { bytes, .. } = effect else {
+                return None;
+            };
+            Some(bytes.len())
+        });
+        assert_eq!(sent, Some(4 + 1 + 1 + fields + 4));
     }
 }
 

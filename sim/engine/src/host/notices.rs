@@ -143,6 +143,9 @@ fn note_text(note: &Note) -> String {
         Note::DiskStalled => "withdraws because its disk stalled".into(),
         Note::LeaderSilent { leader } => format!("suspects its silent leader s{leader}"),
         Note::LeaderAbandoned { leader } => format!("leaves its silent leader s{leader}"),
+        Note::DiskReplaced => {
+            "learns that its disk has been replaced, and gives up its vote".into()
+        }
         Note::StartedOver => "begins a new history, because all voters are empty".into(),
         _ => Notice::Note(note.clone()).to_string(),
     }

@@ -21,7 +21,7 @@ fn for_every_input(check: impl Fn(Files, Listed, Start) -> bool) {
             for run in [Run::None, Run::WithoutWrites, Run::WithWrites] {
                 for logged in [Logged::Nobody, Logged::NoOtherVoter, Logged::OtherVoters] {
                     for listed in [Nobody, Itself, NoOtherVoter, OtherVoters] {
-                        for bits in 0..4 {
+                        for bits in 0..12 {
                             let files = Files {
                                 loss,
                                 standing,
@@ -29,7 +29,13 @@ fn for_every_input(check: impl Fn(Files, Listed, Start) -> bool) {
                                 lacks_an_epoch: bits & 2 != 0,
                                 run,
                                 logged,
+                                voted: [Voted::Unknown, Voted::Alone, Voted::WithOthers][bits >> 2],
                             };
+                            // A standalone run has left its voters behind.
+                            let has_left = files.ran_standalone || run != Run::None;
+                            if has_left && files.voted != Voted::Unknown {
+                                continue;
+                            }
                             let start = decide(files, listed);
                             assert!(
                                 check(files, listed, start),
@@ -48,6 +54,11 @@ fn has_vote(start: Start) -> bool {
         start,
         Start::Refused | Start::WithoutFiles | Start::WithoutVote
     )
+}
+
+fn names_peers(files: Files) -> bool {
+    files.logged == Logged::OtherVoters
+        || (files.logged, files.voted) == (Logged::Nobody, Voted::WithOthers)
 }
 
 fn has_lost_vote(files: Files) -> bool {
@@ -71,26 +82,29 @@ fn whole_files_keep_their_vote() {
 #[test]
 fn files_are_given_up_only_if_another_voter_can_replace_them() {
     for_every_input(|files, listed, start| {
-        let has_peer = listed == Listed::OtherVoters
-            || listed != Listed::Nobody && files.logged == Logged::OtherVoters;
+        let has_peer =
+            listed == Listed::OtherVoters || listed != Listed::Nobody && names_peers(files);
         let is_replicated = has_peer && !files.ran_standalone && files.run != Run::WithWrites;
         (start == Start::WithoutFiles) == (files.loss.is_some() && is_replicated)
     });
 }
 
 #[test]
-fn a_server_runs_standalone_only_if_it_asks_to() {
+fn a_server_runs_standalone_only_if_it_asks_to_and_remembers_no_voters() {
     for_every_input(|files, listed, start| {
         let asks =
             listed == Listed::Nobody || (listed, files.logged) == (Listed::Itself, Logged::Nobody);
-        matches!(start, Start::Standalone { .. }) == (asks && has_vote(start))
+        matches!(start, Start::Standalone { .. })
+            == (asks && has_vote(start) && files.voted == Voted::Unknown)
     });
 }
 
 #[test]
 fn a_sole_voter_needs_no_promise() {
     for_every_input(|files, listed, start| {
-        let is_sole = listed != Listed::OtherVoters && files.logged != Logged::OtherVoters;
+        let is_sole = listed != Listed::OtherVoters
+            && files.logged != Logged::OtherVoters
+            && files.voted != Voted::WithOthers;
         let is_complete = files.loss == Some(Loss::Promise) && !files.lacks_an_epoch;
         !(is_sole && is_complete) || has_lost_vote(files) || has_vote(start)
     });
@@ -101,5 +115,21 @@ fn a_standalone_server_needs_no_history_but_a_former_member_does() {
     for_every_input(|files, _, start| {
         let applies = (files.loss, files.standing) == (Some(Loss::History), Some(Member));
         !applies || files.logged == Logged::NoOtherVoter || has_vote(start) == files.ran_standalone
+    });
+}
+
+#[test]
+fn a_member_that_lost_a_file_gets_no_vote_by_losing_its_list() {
+    for_every_input(|files, _, start| {
+        let is_member = (files.logged, files.voted) == (Logged::Nobody, Voted::WithOthers);
+        !is_member || files.loss.is_none() || !has_vote(start)
+    });
+}
+
+#[test]
+fn only_a_former_sole_voter_is_fresh_again_for_a_longer_list() {
+    for_every_input(|files, listed, start| {
+        let grows = (files.voted, listed) == (Voted::Alone, Listed::OtherVoters);
+        (start == Start::Growing) == (grows && has_vote(start))
     });
 }
