@@ -26,7 +26,7 @@ use zab_core::io::Note;
 use zab_core::{LinkId, Role};
 use zab_node::links::{Need, Rejection, Waiting};
 use zk_types::{Membership, ServerId, SessionId, Zxid};
-use znode_tree::QuotaPassed;
+use znode_tree::{HighSequence, QuotaPassed};
 
 /// Something that an operator may want to know; see [`crate::io::Output::Notice`]. It has a
 /// [level](Notice::level), and displays as a line for a log.
@@ -208,6 +208,9 @@ pub enum Notice {
     },
     /// A quota is exceeded. Only the leader reports this.
     QuotaPassed(QuotaPassed),
+    /// A parent that gets sequential children is running out of sequence numbers. Only the leader
+    /// reports this, at most once a minute.
+    HighSequence(HighSequence),
     /// The server is near its [`crate::Settings::memory_limit`], or has enforced it.
     Memory(MemoryPressure),
     /// A client failed to authenticate, and its connection was closed.

@@ -1,6 +1,7 @@
 //! The settings and limits that make the tree reject a valid write.
 
 use crate::limits::Measure;
+use crate::sequence::REMEDY;
 use alloc::boxed::Box;
 use core::fmt;
 
@@ -61,6 +62,8 @@ pub enum Restriction {
     QuotaRate,
     /// The subtree is too large for one recursive delete.
     RecursiveDelete,
+    /// The parent of a sequential node has used all of its sequence numbers.
+    SequenceExhausted,
 }
 
 impl Restriction {
@@ -134,6 +137,10 @@ impl fmt::Display for Restriction {
             Restriction::QuotaRate => f.write_str(
                 "a new quota counts its subtree, and the limit on znodes visited per second is \
                  reached; retry in a second",
+            ),
+            Restriction::SequenceExhausted => write!(
+                f,
+                "the parent has used all 2147483648 sequence numbers; {REMEDY}"
             ),
             Restriction::RecursiveDelete => write!(
                 f,

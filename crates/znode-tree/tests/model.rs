@@ -313,6 +313,18 @@ proptest! {
     }
 
     #[test]
+    fn the_tree_matches_the_model_while_the_counters_of_the_root_overflow(
+        age in i32::MAX - 3..=i32::MAX,
+        steps in prop::collection::vec(step(), 1..60),
+    ) {
+        let mut harness = Harness::new();
+        harness.server.tree.age_root(age);
+        let root = harness.model.nodes.get_mut("/").unwrap();
+        (root.version, root.creations) = (age, age);
+        harness.run(steps);
+    }
+
+    #[test]
     fn any_bytes_are_refused(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         let mut loader = znode_tree::Loader::new(TreeConfig::new([7, 7]));
         let _ = loader.push(&bytes);

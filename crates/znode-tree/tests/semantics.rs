@@ -268,7 +268,7 @@ fn pipelined_sequential_creations_see_each_other() {
 }
 
 #[test]
-fn the_sequence_counter_wraps_to_negative_numbers() {
+fn sequential_creates_are_rejected_after_the_last_number() {
     let mut server = Server::new();
     server.make("/p");
     let txn = Txn::Create(CreateTxn {
@@ -287,20 +287,44 @@ fn the_sequence_counter_wraps_to_negative_numbers() {
     };
     server.next += 1;
     server.tree.apply(&header, &txn, &mut |_| {});
-    for name in [
-        "/p/s-2147483646",
-        "/p/s-2147483647",
-        "/p/s--2147483648",
-        "/p/s--2147483647",
-    ] {
-        let created = server.write(&create("/p/s-", SEQUENTIAL)).unwrap();
-        assert_eq!(created.path(), name);
-    }
-    server.make("/p/y");
-    assert_eq!(
-        server.write(&create("/p/s-", SEQUENTIAL)).unwrap().path(),
-        "/p/s--2147483645"
+    let (next, requester) = (create("/p/s-", SEQUENTIAL), Requester::new(ME, &[]));
+    let (rejected, code) = (
+        Refusal::Error(ErrorCode::BadArguments),
+        ErrorCode::BadArguments,
     );
+    // Earlier parts of a multi count, and so do pending creates.
+    let three = server.prepare(&requester, &Op::Multi(vec![next.clone(); 3]));
+    assert_eq!(three, Err(Refusal::Multi(vec![None, None, Some(code)])));
+    server.prepare(&requester, &next).unwrap();
+    server.prepare(&requester, &next).unwrap();
+    assert_eq!(server.prepare(&requester, &next), Err(rejected));
+    server.apply_all();
+    server.make("/p/y");
+    server.rejects(&next, code);
+    server.rejects(&create("/p/s-", SEQUENTIAL | EPHEMERAL), code);
+    assert_eq!(
+        server.names("/p"),
+        ["s-2147483646", "s-2147483647", "x", "y"]
+    );
+}
+
+#[test]
+fn a_parent_is_reported_once_half_of_its_sequence_numbers_are_used() {
+    for (age, left) in [
+        ((1 << 30) - 2, None),
+        ((1 << 30) - 1, Some(1 << 30)),
+        (i32::MAX, Some(0)),
+    ] {
+        let mut server = Server::new();
+        server.tree.age_root(age);
+        server.write(&create("/s-", SEQUENTIAL)).unwrap();
+        let high = server.pending.take_high_sequence();
+        assert_eq!(server.tree.high_sequences(), high.as_slice());
+        let start = high.map(|it| it.to_string().split(" of ").next().unwrap().to_owned());
+        assert_eq!(start, left.map(|left| format!("/ has {left}")));
+        server.make("/plain");
+        assert_eq!(server.pending.take_high_sequence(), None);
+    }
 }
 
 #[test]

@@ -52,6 +52,7 @@ impl Notice {
             | Notice::FileCorrupt(_)
             | Notice::SlowSync { .. }
             | Notice::QuotaPassed(_)
+            | Notice::HighSequence(_)
             | Notice::ClientAuthFailed { .. }
             | Notice::PeerRejected { .. }
             | Notice::ReplacedFilesKept { .. }

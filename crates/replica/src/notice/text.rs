@@ -195,6 +195,7 @@ impl fmt::Display for Notice {
                 took.as_millis()
             ),
             Notice::QuotaPassed(passed) => clients::quota_passed(f, passed),
+            Notice::HighSequence(parent) => write!(f, "{parent}"),
             Notice::Memory(pressure) => pressure.describe(f),
             Notice::ClientAuthFailed { ip, what } => {
                 let what = clients::auth_failure(*what);

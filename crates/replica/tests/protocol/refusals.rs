@@ -86,6 +86,29 @@ fn a_hard_quota_is_named_with_the_limit_that_refuses() {
 }
 
 #[test]
+fn the_end_of_the_sequence_numbers_is_announced_once_a_minute_and_then_named() {
+    let mut settings = Settings::from(config());
+    settings.root_age = i32::MAX - 2;
+    let mut server = Standalone::start_on(MemoryDisk::default(), settings);
+    let next = create("/lock-", b"", 2);
+    for (pause_s, left) in [(0, Some(2)), (58, None), (3, Some(0))] {
+        server.advance(Duration::from_secs(pause_s));
+        let mut client = server.connect();
+        server.assert_ok(&mut client, &next);
+        let warnings = server
+            .notices
+            .drain(..)
+            .filter(|it| matches!(it, Notice::HighSequence(_)));
+        let starts = warnings.map(|it| (it.is_warning(), it.to_string()[..14].to_owned()));
+        let expected = left.map(|left| (true, format!("/ has {left} of its")));
+        assert_eq!(Vec::from_iter(starts), expected.as_slice());
+    }
+    let mut client = server.connect();
+    server.assert_code(&mut client, &next, BAD_ARGUMENTS);
+    assert_explained(&mut server.notices, "for /lock-: the parent has used all");
+}
+
+#[test]
 fn the_limit_on_the_rate_of_new_quotas_is_named() {
     let (mut server, mut client) = start(|_| {});
     let children: Vec<String> = (0..5_000).map(|at| format!("/many/{at}")).collect();

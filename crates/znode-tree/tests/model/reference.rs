@@ -167,7 +167,7 @@ impl Model {
                 check_version(*version, self.node(path)?.version)?;
                 let node = self.nodes.get_mut(path).unwrap();
                 node.data = data.as_ref().map(|data| data.to_vec());
-                node.version += 1;
+                node.version = node.version.wrapping_add(1);
                 node.mzxid = context.zxid;
                 node.mtime = context.time;
                 Ok(WriteOutcome::Data(self.stat(path)))
@@ -342,6 +342,9 @@ impl Model {
             return Err(ErrorCode::BadArguments);
         }
         if matches!(op.flags, 2 | 3 | 6) {
+            if parent_node.creations < 0 {
+                return Err(ErrorCode::BadArguments);
+            }
             path += &format!("{:010}", parent_node.creations);
         }
         validate_path(&path)?;
@@ -362,7 +365,7 @@ impl Model {
             _ => NodeKind::Persistent,
         };
         let parent_node = self.nodes.get_mut(parent(&path)).unwrap();
-        parent_node.creations += 1;
+        parent_node.creations = parent_node.creations.wrapping_add(1);
         parent_node.pzxid = context.zxid;
         self.nodes.insert(
             path.clone(),
@@ -438,7 +441,7 @@ impl Model {
             ctime: node.ctime,
             mtime: node.mtime,
             version: node.version,
-            cversion: 2 * node.creations - num_children,
+            cversion: node.creations.wrapping_mul(2).wrapping_sub(num_children),
             aversion: node.aversion,
             ephemeral_owner: match node.kind {
                 NodeKind::Ephemeral(session) => session,

@@ -179,7 +179,7 @@ impl Overlay<'_> {
         let parent = parent_of(path)?;
         let acl = acl.stored(self.writer.caller)?;
         let parent_node = self.permitted(perms::CREATE, parent)?;
-        if *may_exist && is_sequential {
+        if is_sequential && (*may_exist || parent_node.creations < 0) {
             return Err(code::BAD_ARGUMENTS);
         }
         let path = if is_sequential {

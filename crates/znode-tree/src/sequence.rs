@@ -1,0 +1,62 @@
+//! Finds parents that are running out of sequence numbers.
+
+use crate::Tree;
+use crate::node::{NO_NODE, ROOT};
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::fmt;
+
+/// Half of the sequence numbers.
+const WARNING_FROM: u32 = 1 << 30;
+
+/// A restore keeps the counter, so only a new znode helps.
+pub(crate) const REMEDY: &str = "move its clients to a new parent, or, if they do not need unique \
+     numbers, stop them, and delete and recreate the parent";
+
+/// A parent that has used at least half of its sequence numbers. It displays as a warning for an
+/// operator.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct HighSequence {
+    /// The parent's path.
+    pub path: Box<str>,
+    /// How many children it has ever had. From 2³¹ on, sequential creates are rejected.
+    pub used: u32,
+}
+
+impl HighSequence {
+    #[inline]
+    pub(crate) fn of<P: Into<Box<str>>>(counter: i32, path: impl FnOnce() -> P) -> Option<Self> {
+        let used = counter.cast_unsigned();
+        (used >= WARNING_FROM).then(|| HighSequence {
+            path: path().into(),
+            used,
+        })
+    }
+}
+
+impl fmt::Display for HighSequence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (path, left) = (&self.path, (1_u32 << 31).saturating_sub(self.used));
+        write!(
+            f,
+            "{path:.1024} has {left} of its 2147483648 sequence numbers left, and without one, a \
+             sequential create below it fails with BadArguments; {REMEDY}"
+        )
+    }
+}
+
+impl Tree {
+    /// The parents that have used at least half of their sequence numbers. Visits every node.
+    #[doc(hidden)]
+    pub fn high_sequences(&self) -> Vec<HighSequence> {
+        let (mut found, mut at) = (Vec::new(), ROOT);
+        while at != NO_NODE {
+            found.extend(HighSequence::of(self.nodes[at].cversion, || {
+                self.path_of(at)
+            }));
+            at = self.next_in_preorder(at, ROOT);
+        }
+        found
+    }
+}
