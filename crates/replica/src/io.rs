@@ -143,6 +143,10 @@ pub enum Input<'a> {
         /// The number of open file descriptors, and their limit.
         descriptors: (u64, u64),
     },
+    /// The shell is about to stop the server, which has not failed. The server stores that its last
+    /// write is durable and committed. Run the remaining tasks of the log's lane, unless the disk
+    /// is full or hangs. No answer follows, and none is needed.
+    ShutDown,
 }
 
 /// Everything that a server asks of its shell. Outputs are carried out in order.

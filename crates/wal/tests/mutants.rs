@@ -2,8 +2,8 @@
 //! rarely reaches.
 
 use crate::{
-    behaviour, corruption, crash, exhaustive, log_end, not_whole, retention, scrub, standalone,
-    unreadable, volume,
+    behaviour, commit_point, corruption, crash, exhaustive, log_end, not_whole, retention, scrub,
+    standalone, unreadable, volume,
 };
 use std::panic::catch_unwind;
 
@@ -111,5 +111,21 @@ fn mutants_of_the_end_of_the_log_are_found() {
             log_end::the_manifest_reveals_that_the_last_durable_records_were_zeroed,
             log_end::a_record_behind_a_torn_one_stays_discarded_when_that_is_written_again,
         ],
+    );
+}
+
+#[test]
+fn mutants_of_the_commit_point_are_found() {
+    assert_killed(
+        &["idle-log-stores-nothing", "idle-log-counts-as-committed"],
+        &[commit_point::an_idle_log_stores_once_what_is_durable_and_committed],
+    );
+    assert_killed(
+        &["stop-stores-nothing"],
+        &[commit_point::a_stop_covers_the_write_in_flight_and_no_queued_one],
+    );
+    assert_killed(
+        &["commit-point-covers-a-doomed-tail"],
+        &[commit_point::records_that_wait_for_their_truncation_are_not_committed],
     );
 }

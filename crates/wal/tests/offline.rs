@@ -10,11 +10,11 @@ const IDENTITY: DataIdentity = DataIdentity {
     storage_id: 7,
 };
 
-fn zxid(counter: usize) -> Zxid {
+pub(crate) fn zxid(counter: usize) -> Zxid {
     Zxid::new(Epoch(1), counter as u32)
 }
 
-fn meta(record: &Record) -> SnapshotMeta {
+pub(crate) fn meta(record: &Record) -> SnapshotMeta {
     SnapshotMeta {
         zxid: record.zxid,
         chain: record.chain,
@@ -23,7 +23,7 @@ fn meta(record: &Record) -> SnapshotMeta {
 }
 
 /// A marker and 20 transactions, each of which commits the one that is three before it.
-fn records() -> Vec<Record> {
+pub(crate) fn records() -> Vec<Record> {
     let marker = Record::new(Chain::default(), zxid(0), Zxid::ZERO, RecordBody::Marker);
     let mut records = vec![marker];
     for at in 1..=20_usize {
@@ -39,7 +39,7 @@ fn records() -> Vec<Record> {
     records
 }
 
-fn recover(disk: &mut MemoryDisk) -> (Wal, Recovered) {
+pub(crate) fn recover(disk: &mut MemoryDisk) -> (Wal, Recovered) {
     let config = WalConfig {
         segment_bytes: 4096,
         ..WalConfig::with_repair(IDENTITY.server, Repair::Nobody)
@@ -47,7 +47,7 @@ fn recover(disk: &mut MemoryDisk) -> (Wal, Recovered) {
     Wal::recover(config, disk, IDENTITY.storage_id, &mut Unread).unwrap()
 }
 
-fn settle(wal: &mut Wal, disk: &mut MemoryDisk) {
+pub(crate) fn settle(wal: &mut Wal, disk: &mut MemoryDisk) {
     wal.flush();
     let mut rounds = 0..100_000;
     while let Some(task) = wal.poll_task() {
@@ -60,7 +60,7 @@ fn settle(wal: &mut Wal, disk: &mut MemoryDisk) {
 }
 
 /// A server with [`records`], and snapshots after these.
-fn server(snapshots: &[usize]) -> (Wal, MemoryDisk) {
+pub(crate) fn server(snapshots: &[usize]) -> (Wal, MemoryDisk) {
     let mut disk = MemoryDisk::default();
     let (mut wal, _) = recover(&mut disk);
     for (at, record) in records().into_iter().enumerate() {

@@ -16,8 +16,8 @@ use crate::collections::SortedSet;
 use crate::evidence::DurableDisk;
 pub use copies::Files;
 use files::{
-    Manifest, SEGMENT_HEADER_BYTES, SLOT_BYTES, SegmentHeader, manifest_of, parse_record,
-    promise_of, segment_header, snapshot_point,
+    Manifest, SEGMENT_HEADER_BYTES, SLOT_BYTES, SegmentHeader, manifest_of, newest_copy,
+    parse_record, promise_of, segment_header, snapshot_point,
 };
 pub use files::{newest_slot, sealed};
 use std::fmt;
@@ -85,6 +85,8 @@ pub struct Image {
     pub promise: Option<DurablePromise>,
     manifest_bytes: Vec<u8>,
     manifest: Option<Manifest>,
+    /// The commit point that the manifest states.
+    pub stored_commit: u64,
     /// The newest snapshot, or the beginning.
     pub base: LogPoint,
     /// Every record after the base.
@@ -186,7 +188,10 @@ impl Image {
             .and_then(|payload| promise_of(payload).ok());
         let copies = disk.durable_file(&log_file("promise")).unwrap_or_default();
         self.promise_is_whole = copies.get(..SLOT_BYTES) == copies.get(SLOT_BYTES..2 * SLOT_BYTES);
-        let manifest = slots("manifest", b"VIVMANIF", storage_id).unwrap_or_default();
+        let copies = disk.durable_file(&log_file("manifest")).unwrap_or_default();
+        let manifest;
+        (manifest, self.stored_commit) =
+            newest_copy(copies, b"VIVMANIF", storage_id).unwrap_or_default();
         if self.manifest_bytes != manifest || self.tail.is_none() {
             self.manifest = manifest_of(&manifest).ok();
             self.manifest_bytes = manifest;
@@ -268,7 +273,8 @@ impl Image {
 
     /// The last record that a start from this disk knows to be committed.
     pub fn committed(&self) -> u64 {
-        self.committed.max(self.base.0)
+        let stored = self.stored_commit.min(self.last());
+        self.committed.max(stored).max(self.base.0)
     }
 
     /// The first record that wrongly claims that it, or a later record, was already durable when it

@@ -36,8 +36,12 @@ impl<I: Io> Running<I> {
         }
     }
 
-    /// Calls [`ServerLoop::hang_up`] and closes the ports, without waiting for the disk.
+    /// Calls [`ServerLoop::hang_up`] and closes the ports, without waiting for the disk. After a
+    /// clean stop, the disk first gets the tasks of [`Input::ShutDown`].
     pub fn end(&mut self, outcome: Result<(), ServerFailure>) {
+        if outcome.is_ok() {
+            self.step(Input::ShutDown);
+        }
         self.outcome = Some(outcome);
         self.hang_up();
         self.io.listen(Vec::new());

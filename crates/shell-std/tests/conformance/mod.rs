@@ -27,6 +27,7 @@ macro_rules! plain_text {
             silent_connections_do_not_delay_other_clients,
             a_client_that_does_not_read_is_throttled_and_later_gets_every_reply,
             writes_survive_a_restart,
+            a_stop_stores_that_the_last_write_is_committed,
             a_directory_or_port_in_use_is_refused_until_its_server_has_stopped,
             a_client_at_the_per_ip_limit_can_replace_all_its_connections,
             a_server_serves_while_another_process_has_its_quorum_port,

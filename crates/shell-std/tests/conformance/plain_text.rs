@@ -96,6 +96,19 @@ pub(super) async fn writes_survive_a_restart(shell: Shell) {
     }
 }
 
+pub(super) async fn a_stop_stores_that_the_last_write_is_committed(shell: Shell) {
+    let home = tempfile::tempdir().unwrap();
+    let server = shell.serve(standalone(home.path()));
+    let client = connect(&server).await;
+    create(&client, "/last", b"").await;
+    server.stop();
+    let directories = DataDirectories::open(home.path(), home.path(), WhenMissing::Create);
+    let mut disk = wal_fs::FileDisk::new(directories.unwrap());
+    let config = wal::WalConfig::with_repair(ServerId(1), wal::Repair::Nobody);
+    let (_, found) = wal::Wal::recover(config, &mut disk, 1, &mut wal::Unread).unwrap();
+    assert_eq!(found.committed, found.records.last().unwrap().zxid);
+}
+
 pub(super) async fn a_directory_or_port_in_use_is_refused_until_its_server_has_stopped(
     shell: Shell,
 ) {

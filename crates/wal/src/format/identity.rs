@@ -17,6 +17,7 @@ pub struct DataIdentity {
 pub(crate) const KIND: SlotKind = SlotKind {
     magic: *b"VIVIDENT",
     storage_id: 0,
+    trailer_bytes: 0,
 };
 
 pub(crate) fn encode(identity: DataIdentity) -> Vec<u8> {

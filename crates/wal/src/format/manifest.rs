@@ -36,6 +36,9 @@ pub(crate) struct Manifest {
     pub(crate) next: Option<SegmentId>,
     /// The snapshots, oldest first.
     pub(crate) snapshots: Vec<SnapshotId>,
+    /// A record up to `durable_upto` that is committed, or zero. It is the file's trailer, because
+    /// releases up to 0.1.12 take a longer payload for a lost manifest.
+    pub(crate) committed: Zxid,
 }
 
 /// This bit of the sequence number says that `history` exists. Earlier releases carry it along.
@@ -63,6 +66,7 @@ impl Manifest {
             current: None,
             next: None,
             snapshots: Vec::new(),
+            committed: Zxid::ZERO,
         }
     }
 
@@ -91,6 +95,7 @@ impl Manifest {
             bytes.extend_from_slice(&id.bytes.to_be_bytes());
             bytes.extend_from_slice(&id.checksum.to_be_bytes());
         }
+        bytes.extend_from_slice(&self.committed.0.to_be_bytes());
         bytes
     }
 
@@ -118,6 +123,7 @@ impl Manifest {
                 checksum,
             });
         }
+        let committed = Zxid(take_u64(from)?);
         from.is_empty().then_some(Manifest {
             floor_generation,
             next_generation,
@@ -127,6 +133,7 @@ impl Manifest {
             current,
             next,
             snapshots,
+            committed,
         })
     }
 }
@@ -135,6 +142,7 @@ pub(crate) fn kind(storage_id: u64) -> SlotKind {
     SlotKind {
         magic: *b"VIVMANIF",
         storage_id,
+        trailer_bytes: size_of::<u64>(),
     }
 }
 
@@ -174,6 +182,7 @@ mod tests {
             }),
             next: None,
             snapshots: alloc::vec![id; 64],
+            committed: Zxid(10),
         };
         let bytes = manifest.encode();
         assert!(bytes.len() < 4000);

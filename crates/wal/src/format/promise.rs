@@ -19,6 +19,7 @@ pub(crate) fn kind(storage_id: u64) -> SlotKind {
     SlotKind {
         magic: *b"VIVPROMI",
         storage_id,
+        trailer_bytes: 0,
     }
 }
 

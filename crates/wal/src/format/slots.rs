@@ -25,6 +25,9 @@ pub(crate) struct SlotKind {
     pub(crate) magic: [u8; 8],
     /// Seeds the checksum, so that another server's file is rejected.
     pub(crate) storage_id: u64,
+    /// How many of the payload's last bytes follow the checksum, with a checksum of their own.
+    /// Earlier releases ignore this *trailer*, and erase it when they write. It then reads as zeros.
+    pub(crate) trailer_bytes: usize,
 }
 
 /// The result of reading a small file.
@@ -61,10 +64,7 @@ pub(crate) enum StaleReason {
 impl SlotKind {
     /// A copy, padded to the length of its block.
     pub(crate) fn encode(self, sequence: u64, payload: &[u8]) -> Vec<u8> {
-        assert!(
-            payload.len() <= SLOT_BYTES - HEAD_BYTES - 4,
-            "the payload fits into a block"
-        );
+        let (payload, trailer) = payload.split_at(payload.len() - self.trailer_bytes);
         let length = u32::try_from(payload.len()).expect("a block is shorter");
         let mut bytes = Vec::with_capacity(SLOT_BYTES);
         bytes.extend_from_slice(&self.magic);
@@ -74,6 +74,12 @@ impl SlotKind {
         bytes.extend_from_slice(payload);
         let checksum = self.checksum(&bytes);
         bytes.extend_from_slice(&checksum.to_be_bytes());
+        if trailer.iter().any(|byte| *byte != 0) {
+            bytes.extend_from_slice(trailer);
+            let checksum = self.checksum(&bytes);
+            bytes.extend_from_slice(&checksum.to_be_bytes());
+        }
+        assert!(bytes.len() <= SLOT_BYTES, "the payload fits into a block");
         bytes.resize(SLOT_BYTES, 0);
         bytes
     }
@@ -125,7 +131,7 @@ impl SlotKind {
                 let (sequence, payload) = if a < b { (b, second) } else { (a, first) };
                 Slots::Value {
                     sequence,
-                    payload: payload.to_vec(),
+                    payload,
                     stale,
                 }
             }
@@ -134,12 +140,12 @@ impl SlotKind {
             }
             (Slot::Good(sequence, payload), Slot::Bad) => Slots::Value {
                 sequence,
-                payload: payload.to_vec(),
+                payload,
                 stale: Some(bad(1)),
             },
             (Slot::Bad, Slot::Good(sequence, payload)) => Slots::Value {
                 sequence,
-                payload: payload.to_vec(),
+                payload,
                 stale: Some(bad(0)),
             },
             (Slot::Bad, Slot::Bad) => Slots::Lost,
@@ -155,11 +161,11 @@ impl SlotKind {
         })
     }
 
-    fn read_copy(self, bytes: &[u8]) -> Slot<'_> {
+    fn read_copy(self, bytes: &[u8]) -> Slot {
         self.try_copy(bytes).unwrap_or(Slot::Bad)
     }
 
-    fn try_copy(self, bytes: &[u8]) -> Option<Slot<'_>> {
+    fn try_copy(self, bytes: &[u8]) -> Option<Slot> {
         let block = bytes.get(..SLOT_BYTES)?;
         let mut rest = block;
         let magic: [u8; 8] = take(&mut rest)?;
@@ -173,11 +179,20 @@ impl SlotKind {
         if magic != self.magic || !is_valid {
             return None;
         }
-        Some(if version == VERSION {
-            Slot::Good(sequence, payload)
-        } else {
-            Slot::UnknownVersion(version)
-        })
+        if version != VERSION {
+            return Some(Slot::UnknownVersion(version));
+        }
+        let trailer = self.trailer(block, HEAD_BYTES + length + 4);
+        let mut payload = [payload, trailer.unwrap_or_default()].concat();
+        payload.resize(length + self.trailer_bytes, 0);
+        Some(Slot::Good(sequence, payload))
+    }
+
+    /// The trailer at `start`. Its checksum covers the whole copy, so that a torn write cannot pair
+    /// it with another value.
+    fn trailer(self, block: &[u8], start: usize) -> Option<&[u8]> {
+        let (covered, mut rest) = block.split_at_checked(start + self.trailer_bytes)?;
+        (take_u32(&mut rest)? == self.checksum(covered)).then(|| &covered[start..])
     }
 
     fn checksum(self, bytes: &[u8]) -> u32 {
@@ -218,8 +233,8 @@ pub(crate) fn write_copy(file: &File, slot: usize, bytes: Vec<u8>) -> Vec<DiskOp
     alloc::vec![write, DiskOp::Sync { file: file.clone() }]
 }
 
-enum Slot<'a> {
-    Good(u64, &'a [u8]),
+enum Slot {
+    Good(u64, Vec<u8>),
     UnknownVersion(u32),
     Bad,
 }
@@ -231,6 +246,7 @@ mod tests {
     const KIND: SlotKind = SlotKind {
         magic: *b"VIVTEST\0",
         storage_id: 77,
+        trailer_bytes: 0,
     };
 
     fn file(first: (u64, &[u8]), second: (u64, &[u8])) -> Vec<u8> {
@@ -248,6 +264,26 @@ mod tests {
             } => Some((sequence, payload, stale)),
             Slots::UnknownVersion(_) | Slots::Lost => None,
         }
+    }
+
+    #[test]
+    fn a_trailer_is_invisible_to_earlier_releases_and_zero_unless_intact() {
+        let later = SlotKind {
+            trailer_bytes: 2,
+            ..KIND
+        };
+        let read = |kind: SlotKind, copy: &[u8]| match kind.read_copy(copy) {
+            Slot::Good(_, payload) => payload,
+            Slot::UnknownVersion(_) | Slot::Bad => panic!("the copy is valid"),
+        };
+        let copy = later.encode(5, b"abcd");
+        assert_eq!(read(later, &copy), b"abcd");
+        assert_eq!(read(KIND, &copy), b"ab");
+        assert_eq!(read(later, &KIND.encode(5, b"ab")), b"ab\0\0");
+        let start = HEAD_BYTES + 2 + 4;
+        let mut torn = later.encode(6, b"xyzw");
+        torn[start..].copy_from_slice(&copy[start..]);
+        assert_eq!(read(later, &torn), b"xy\0\0");
     }
 
     #[test]

@@ -139,7 +139,7 @@ impl<'d, D: Disk> Archive<'d, D> {
         // A snapshot holds only committed state, and a standalone server is its own quorum.
         let snapshots = self.manifest.snapshots.iter().map(|id| id.zxid);
         let mut last = self.start.zxid;
-        let mut committed = snapshots.fold(self.start.zxid, Zxid::max);
+        let mut committed = snapshots.fold(last.max(self.manifest.committed), Zxid::max);
         let each = &mut |record: Record| {
             (last, committed) = (record.zxid, committed.max(record.committed_upto));
             each(record);

@@ -22,7 +22,7 @@ pub struct Recovered {
     pub base: Option<(SnapshotId, SnapshotMeta)>,
     /// Every record after the base, contiguous and chained.
     pub records: Vec<Record>,
-    /// The highest commit point that a record or the base proves.
+    /// The highest commit point that a record, the base or the manifest proves.
     pub committed: Zxid,
     /// Problems and repairs to report to the operator.
     pub findings: Vec<Finding>,
@@ -42,7 +42,8 @@ impl Recovered {
 /// A problem or repair that recovery reports to the operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Finding {
-    /// The last records were partly written and never acknowledged. They were truncated.
+    /// The last records are incomplete, and nothing shows that they were durable: a crash has
+    /// interrupted their write. They were truncated.
     TornTail {
         /// The segment.
         file: File,
@@ -118,7 +119,7 @@ impl fmt::Display for Finding {
             Finding::TornTail { file, offset } => {
                 write!(
                     f,
-                    "{file} ends in an incomplete write at byte {offset}, which was never acknowledged: it is \
+                    "{file} ends in an incomplete write at byte {offset}, as after a crash: it is \
                      truncated there"
                 )
             }

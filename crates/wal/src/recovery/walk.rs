@@ -424,7 +424,8 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
     ///   cost every server its vote.
     ///
     /// So corruption needs evidence: from the manifest, a missing file, or a later frame or header.
-    /// The last batch before a crash may have none, and its corruption then passes as a torn write.
+    /// The last batch has none if a crash came before [`crate::Wal::store_commit_point`], and its
+    /// corruption then passes as a torn write.
     fn classify_end(
         &mut self,
         cursor: Option<&mut Cursor>,

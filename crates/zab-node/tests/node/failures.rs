@@ -2,7 +2,7 @@
 
 use crate::network::Network;
 use std::time::Duration;
-use zab_node::{Input, Instant, RequestError, RequestId, ServerId};
+use zab_node::{Input, Instant, RequestError, RequestId, ServerId, Zxid};
 
 #[test]
 fn a_removal_is_refused_if_the_rest_needs_a_node_that_has_just_fallen_silent() {
@@ -45,4 +45,27 @@ fn the_scrub_has_its_own_deadline_for_each_read() {
         network.nodes[&1].next_deadline(),
         Some(Instant::from_millis(5_013))
     );
+}
+
+/// The commit point that a start from a copy of the node's disk would know.
+fn stored_commit_point(network: &Network, id: u64) -> Zxid {
+    let config = wal::WalConfig::with_repair(ServerId(id), wal::Repair::Peers);
+    let mut disk = network.disks[&id].clone();
+    let recovered = wal::Wal::recover(config, &mut disk, 1, &mut wal::Unread);
+    recovered.unwrap().1.committed
+}
+
+#[test]
+fn the_last_commit_is_stored_at_a_shutdown_and_after_an_idle_tick() {
+    let (mut network, [leader, stopped, idle]) = Network::serving(|_| ());
+    network.write(leader, 0..3);
+    let last = network.nodes[&leader].applied();
+    network.give(stopped, Input::ShutDown);
+    network.run_for(1);
+    let stored = |network: &Network| {
+        [leader, stopped, idle].map(|id| stored_commit_point(network, id) == last)
+    };
+    assert_eq!(stored(&network), [false, true, false]);
+    network.run_for(2_000);
+    assert_eq!(stored(&network), [true; 3]);
 }

@@ -34,7 +34,16 @@ pub(super) struct SegmentHeader {
 
 /// The payload of the newest valid copy, in a file that stores two checksummed copies (*slots*).
 pub fn newest_slot(bytes: &[u8], magic: &[u8; 8], storage_id: u64) -> Result<Vec<u8>, Malformed> {
-    let copy = |block: Option<&[u8]>| -> Result<(u64, Vec<u8>), Malformed> {
+    newest_copy(bytes, magic, storage_id).map(|(payload, _)| payload)
+}
+
+/// As [`newest_slot`], with the commit point that follows the checksum in a manifest, or 0.
+pub(super) fn newest_copy(
+    bytes: &[u8],
+    magic: &[u8; 8],
+    storage_id: u64,
+) -> Result<(Vec<u8>, u64), Malformed> {
+    let copy = |block: Option<&[u8]>| -> Result<(u64, (Vec<u8>, u64)), Malformed> {
         let block = block.ok_or(Malformed)?;
         let mut bytes = Bytes(block);
         if bytes.take(8)? != magic {
@@ -45,14 +54,20 @@ pub fn newest_slot(bytes: &[u8], magic: &[u8; 8], storage_id: u64) -> Result<Vec
         let sequence = bytes.long()?.cast_unsigned();
         let payload = bytes.take(length)?.to_vec();
         let stated = bytes.int()?.cast_unsigned();
-        let mut hasher = crc32fast::Hasher::new();
-        hasher.update(&storage_id.to_be_bytes());
-        hasher.update(&block[..SLOT_HEAD_BYTES + length]);
-        if hasher.finalize() == stated {
-            Ok((sequence, payload))
-        } else {
-            Err(Malformed)
+        let checksum = |length: usize| {
+            let mut hasher = crc32fast::Hasher::new();
+            hasher.update(&storage_id.to_be_bytes());
+            hasher.update(&block[..SLOT_HEAD_BYTES + length]);
+            hasher.finalize()
+        };
+        if checksum(length) != stated {
+            return Err(Malformed);
         }
+        let committed = match (bytes.long(), bytes.int()) {
+            (Ok(zxid), Ok(stated)) if checksum(length + 12) == stated.cast_unsigned() => zxid,
+            _ => 0,
+        };
+        Ok((sequence, (payload, committed.cast_unsigned())))
     };
     let first = copy(bytes.get(..SLOT_BYTES));
     let second = copy(bytes.get(SLOT_BYTES..2 * SLOT_BYTES));
