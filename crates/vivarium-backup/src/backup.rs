@@ -14,8 +14,8 @@ use std::io::{self, Read, Write};
 use std::path::Path;
 use vivarium_admin::client::Reply;
 use vivarium_log::Log;
-use wal::{SnapshotReader, Unread};
-use zk_types::SnapshotId;
+use wal::{SnapshotReader, UnknownEnd, Unread};
+use zk_types::{SnapshotId, Zxid};
 
 /// Writes a backup to a file or to standard output. The file appears only once it is complete,
 /// and is durable when this returns.
@@ -78,8 +78,11 @@ fn replay(
         &mut |_| {},
         log,
     );
-    let past = past.map_err(BackupError::Directory)?.state;
-    let past = past.map_err(|ranges| BackupError::OutOfReach {
+    let past = past.map_err(BackupError::Directory)?;
+    if let Some(end) = past.unknown_end {
+        return Err(BackupError::Directory(advice(end, arguments)));
+    }
+    let past = past.state.map_err(|ranges| BackupError::OutOfReach {
         moment: moment::describe(moment),
         available: moment::available(&ranges),
     })?;
@@ -109,6 +112,21 @@ fn replay(
         ));
     }
     Ok(past)
+}
+
+/// Says why there is no backup, and how to get what can be read.
+fn advice(end: UnknownEnd, arguments: &BackupArguments) -> String {
+    let instead = arguments.until.map_or("", |_| " instead of --until");
+    let choice = match end {
+        UnknownEnd::Broken { last } if last > Zxid::ZERO => {
+            format!(", or pass --until-zxid {last}{instead} to do without them")
+        }
+        UnknownEnd::MaybeTruncated { committed, last } => format!(
+            ", or pass --until-zxid {committed}{instead} to leave them out, or --until-zxid {last} to include them"
+        ),
+        UnknownEnd::Broken { .. } | _ => String::new(),
+    };
+    format!("no backup was written: {end}; use another server's data{choice}")
 }
 
 /// Downloads a snapshot to `to`, verifying it on the way.

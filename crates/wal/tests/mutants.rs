@@ -3,7 +3,7 @@
 
 use crate::{
     behaviour, commit_point, corruption, crash, exhaustive, log_end, not_whole, retention, scrub,
-    standalone, unreadable, volume,
+    standalone, unlisted, unreadable, volume,
 };
 use std::panic::catch_unwind;
 
@@ -127,5 +127,17 @@ fn mutants_of_the_commit_point_are_found() {
     assert_killed(
         &["commit-point-covers-a-doomed-tail"],
         &[commit_point::records_that_wait_for_their_truncation_are_not_committed],
+    );
+}
+
+#[test]
+fn mutants_of_a_log_without_its_manifest_are_found() {
+    assert_killed(
+        &["lost-manifest-hides-the-log"],
+        &[unlisted::an_intact_log_is_read_to_its_end],
+    );
+    assert_killed(
+        &["unlisted-log-keeps-truncated-records"],
+        &[unlisted::truncated_records_never_pass_for_the_log],
     );
 }

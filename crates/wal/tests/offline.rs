@@ -178,20 +178,6 @@ fn an_archive_continues_at_the_first_snapshot_after_damage() {
 }
 
 #[test]
-fn an_archive_without_its_manifest_has_only_snapshots() {
-    let (_, mut disk) = server(&[2, 6, 10, 14]);
-    let file = File {
-        directory: Directory::Log,
-        name: "manifest".into(),
-    };
-    disk.run(&DiskOp::Remove { file }).unwrap();
-    assert_eq!(
-        assert_spans(&mut disk, &[(7..7, 6), (11..11, 10), (15..15, 14)]),
-        [Finding::ManifestLost]
-    );
-}
-
-#[test]
 fn an_archive_refuses_the_snapshots_of_another_log() {
     let (_, mut disk) = server(&[2]);
     let mut other = MemoryDisk::default();

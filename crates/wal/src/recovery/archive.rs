@@ -3,13 +3,14 @@
 
 use super::access::{Access, peek};
 use super::segments::{self, SegmentFile, Status};
+use super::unlisted::{LastWritten, UnknownEnd};
 use super::walk::{Log, LogScanner};
-use super::{Finding, RecoveryError, base, open, owner};
+use super::{Finding, RecoveryError, base, owner};
 use crate::format::manifest::{self, Manifest};
 use crate::format::{RecordId, names, promise};
 use crate::{Disk, SnapshotSink, Wal, WalConfig};
 use alloc::vec::Vec;
-use zk_types::{Record, SnapshotId, Zxid};
+use zk_types::{Epoch, Record, SnapshotId, Zxid, mutant};
 
 /// Server only: the snapshots and the log of a stopped server. Damage may split them into several
 /// [`Span`]s.
@@ -19,6 +20,11 @@ pub struct Archive<'d, D: Disk> {
     manifest: Manifest,
     files: Vec<SegmentFile>,
     is_standalone: bool,
+    /// The promised epoch, if it can be read.
+    accepted: Option<Epoch>,
+    /// Whether `manifest` is derived from the other files.
+    is_unlisted: bool,
+    unknown_end: Option<UnknownEnd>,
     /// Where spans may begin, the newest first. `None` is the empty state.
     bases: Vec<Option<SnapshotId>>,
     /// The base of the current span.
@@ -52,10 +58,14 @@ impl<'d, D: Disk> Archive<'d, D> {
         let mut access = Access::new(disk, config.read_bytes)?;
         owner::check_pairing(&mut access, identity)?;
         let promised = peek(&mut access, promise::kind(storage_id), &names::promise())?;
-        let manifest = peek(&mut access, manifest::kind(storage_id), &names::manifest())?
-            .and_then(|(_, payload)| Manifest::decode(&payload))
-            .unwrap_or_else(|| open::without_manifest(&mut access).manifest);
+        let (_, promised) = promised.unwrap_or_default();
         let files = segments::list(&mut access, storage_id)?;
+        let written = LastWritten::find(&mut access, storage_id, &files)?;
+        let stored = peek(&mut access, manifest::kind(storage_id), &names::manifest())?
+            .and_then(|(_, payload)| Manifest::decode(&payload))
+            .filter(|manifest| manifest.incarnation >= written.incarnation);
+        let is_unlisted = stored.is_none();
+        let manifest = stored.unwrap_or_else(|| written.manifest(&mut access));
         let mut bases: Vec<_> = manifest.snapshots.iter().rev().copied().map(Some).collect();
         let is_first = |file: &SegmentFile| match file.status(&manifest) {
             Status::Alive(header) => header.previous == RecordId::ZERO,
@@ -69,7 +79,10 @@ impl<'d, D: Disk> Archive<'d, D> {
             storage_id,
             manifest,
             files,
-            is_standalone: promised.is_some_and(|(_, payload)| promise::is_standalone(&payload)),
+            is_standalone: promise::is_standalone(&promised),
+            accepted: promise::decode(&promised).map(|promise| promise.accepted),
+            is_unlisted,
+            unknown_end: is_unlisted.then_some(UnknownEnd::Broken { last: Zxid::ZERO }),
             bases,
             start: RecordId::ZERO,
         }))
@@ -137,20 +150,57 @@ impl<'d, D: Disk> Archive<'d, D> {
             files: &self.files,
         };
         // A snapshot holds only committed state, and a standalone server is its own quorum.
-        let snapshots = self.manifest.snapshots.iter().map(|id| id.zxid);
+        let snapshots = &self.manifest.snapshots;
         let mut last = self.start.zxid;
-        let mut committed = snapshots.fold(last.max(self.manifest.committed), Zxid::max);
+        let mut committed = last.max(self.manifest.committed);
+        // Without a manifest, a later snapshot may be a leader's, which has replaced this log.
+        if !self.is_unlisted {
+            committed = snapshots
+                .iter()
+                .map(|id| id.zxid)
+                .fold(committed, Zxid::max);
+        }
         let each = &mut |record: Record| {
             (last, committed) = (record.zxid, committed.max(record.committed_upto));
+            if snapshots.iter().any(|id| id.zxid == last) {
+                committed = committed.max(last);
+            }
             each(record);
         };
-        LogScanner::new(&mut self.access, log).scan(self.start, Some(each))?;
+        let known = self.access.findings.len();
+        let scanned = LogScanner::new(&mut self.access, log).scan(self.start, Some(each))?;
         self.bases.retain(|id| id.is_some_and(|id| id.zxid > last));
-        Ok(if self.is_standalone {
+        let committed = if self.is_standalone {
             last
         } else {
             committed.min(last)
-        })
+        };
+        if self.is_unlisted {
+            // Only the manifest could tell a torn write from a corrupt last batch.
+            let is_torn = |finding: &Finding| matches!(finding, Finding::TornTail { .. });
+            let is_broken = scanned.damaged
+                || self.files.is_empty()
+                || self.access.findings[known..].iter().any(is_torn);
+            self.unknown_end = match is_broken {
+                true => Some(UnknownEnd::Broken { last }),
+                false => self.possible_truncation(committed, last),
+            };
+        }
+        Ok(committed)
+    }
+
+    /// A server promises a leader's epoch before it truncates anything for that leader, and a leader
+    /// truncates no record of its own epoch.
+    fn possible_truncation(&self, committed: Zxid, last: Zxid) -> Option<UnknownEnd> {
+        mutant!("unlisted-log-keeps-truncated-records", return None);
+        (committed < last && self.accepted != Some(last.epoch()))
+            .then_some(UnknownEnd::MaybeTruncated { committed, last })
+    }
+
+    /// After the last span: why it may not end where the log did. With an intact manifest this is
+    /// `None`, and [`Archive::damage`] tells.
+    pub fn unknown_end(&self) -> Option<UnknownEnd> {
+        self.unknown_end
     }
 
     /// The damage that was found so far.

@@ -151,7 +151,7 @@ impl fmt::Display for Finding {
             Finding::ManifestLost => {
                 write!(
                     f,
-                    "the file `manifest` is lost or outdated, so the log cannot be used"
+                    "the file `manifest` is lost or outdated, so the log can only be read for a backup"
                 )
             }
             Finding::StrayRemoved { file } => {

@@ -667,7 +667,7 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
 }
 
 /// The most bytes that one scan for frames may checksum: a few seconds of work.
-const SEARCH_BYTES_MAX: u64 = 2 << 30;
+pub(super) const SEARCH_BYTES_MAX: u64 = 2 << 30;
 
 /// The data found after the end of the log, in order of severity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -11,6 +11,7 @@ use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
 use std::convert::Infallible;
+use wal::{Directory, Disk, DiskOp, File};
 use zk_types::{Record, RecordBody, WallTime, Zxid};
 use znode_tree::TreeConfig;
 
@@ -52,6 +53,7 @@ impl Operator {
         if copy.durable_version() != version {
             return Err(violation("changes the disk"));
         }
+        check_without_manifest(&mut copy, &config).map_err(violation)?;
         let is_logged = records.contains(record);
         let past = match past.state {
             Ok(past) => past,
@@ -81,6 +83,38 @@ impl Operator {
             note(text, cx.env);
             self.backups.add(backup.tree);
         }
+        Ok(())
+    }
+}
+
+/// Without the manifest, a backup of the latest state is refused or ends where it does with it. It
+/// may also be a leader's snapshot that was not installed yet.
+fn check_without_manifest<D: Disk>(disk: &mut D, config: &TreeConfig) -> Result<(), &'static str> {
+    let read = |disk: &mut D| Replayed::read(disk, config, Moment::Latest, &mut |_| {}).ok();
+    let Some(Ok(listed)) = read(disk)
+        .filter(|it| it.damage.is_empty())
+        .map(|it| it.state)
+    else {
+        return Ok(());
+    };
+    let (directory, name) = (Directory::Log, "manifest".to_owned());
+    let file = File { directory, name };
+    let unlisted = disk
+        .run(&DiskOp::Remove { file })
+        .ok()
+        .and_then(|_| read(disk));
+    let Some(Ok(found)) = unlisted
+        .filter(|it| it.unknown_end.is_none())
+        .map(|it| it.state)
+    else {
+        return Ok(());
+    };
+    let (last, expected) = (found.state.tree.last_zxid(), listed.state.tree.last_zxid());
+    if last < expected {
+        Err("ends too early without the manifest")
+    } else if last > expected && found.committed < last {
+        Err("has truncated records without the manifest")
+    } else {
         Ok(())
     }
 }
