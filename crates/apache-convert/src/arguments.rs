@@ -29,6 +29,9 @@ pub struct ImportArguments {
     /// ID of the new server [default: from DIR/myid, or 1]
     #[arg(long, value_name = "N")]
     pub myid: Option<u64>,
+    /// Accept a snapshot that ends after its log, although it may hold part of a multi
+    #[arg(long)]
+    pub accept_fuzzy_snapshot: bool,
 }
 
 /// Arguments of `export`.

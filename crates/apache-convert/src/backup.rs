@@ -96,7 +96,7 @@ impl Spool for SpoolFile {
 
 const PART_BYTES: u64 = 256 << 10;
 const APACHE_TOO_LARGE: &str = "this server lacks the memory to read such a large Apache snapshot; put it in an empty \
-    directory DIR as snapshot.0, convert it with `vivarium import DIR --to NEWDIR` and \
+    directory DIR as snapshot.0, convert it with `vivarium import DIR --to NEWDIR --accept-fuzzy-snapshot` and \
     `vivarium backup --from NEWDIR FILE`, and restore the result";
 
 /// Whether a file with these first bytes may be a backup.

@@ -36,6 +36,19 @@ pub enum MoveError {
          there is no other log"
     )]
     NoLog(PathBuf),
+    /// The snapshot has writes that no log has, so it may be inconsistent.
+    #[error(
+        "the snapshot ends at zxid {end}, but no transaction log has the writes after {replayed}; if clients wrote \
+         while Apache took the snapshot, it may hold part of a multi, or a write without an earlier one; nothing was \
+         written; import a stopped server's snapshots and logs, with any dataLogDir in the config file or in \
+         --log-dir, or pass --accept-fuzzy-snapshot"
+    )]
+    FuzzySnapshot {
+        /// The last write of which the snapshot may hold a part.
+        end: Zxid,
+        /// The last write that is known to be whole.
+        replayed: Zxid,
+    },
     /// The old server never had a write, or its log lies elsewhere.
     #[error(
         "{0} holds no transactions; pass the old dataLogDir with --log-dir; if the old server never had a write, \
@@ -169,6 +182,7 @@ impl MoveError {
             | MoveError::HasData(_)
             | MoveError::MyId(_)
             | MoveError::NoLog(_)
+            | MoveError::FuzzySnapshot { .. }
             | MoveError::VivariumBackup(_)
             | MoveError::NoTransaction(_)
             | MoveError::NothingToExport(_) => 2,

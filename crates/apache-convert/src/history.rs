@@ -11,7 +11,7 @@ use session::Sessions;
 use std::fs;
 use std::path::{Path, PathBuf};
 use vivarium_log::Log;
-use zk_types::{SessionId, Txn, TxnHeader, Zxid};
+use zk_types::{SessionId, Txn, TxnHeader, Zxid, mutant};
 use znode_tree::{Adoption, Misfit, TreeConfig};
 
 /// The state that has been rebuilt so far.
@@ -37,8 +37,13 @@ pub(crate) fn read_snapshot_only(
     loader.finish(last, log)
 }
 
-/// Reads the newest valid snapshot and replays the log after it.
-pub(crate) fn read(files: &ApacheFiles, log: Log) -> Result<StoredState, MoveError> {
+/// Reads the newest valid snapshot and replays the log after it. Unless `accepts_fuzzy`, the log
+/// must reach the snapshot's end.
+pub(crate) fn read(
+    files: &ApacheFiles,
+    accepts_fuzzy: bool,
+    log: Log,
+) -> Result<StoredState, MoveError> {
     let Some((newest, newest_path)) = files.snapshots.last() else {
         return read_logs_only(files, log);
     };
@@ -67,6 +72,10 @@ pub(crate) fn read(files: &ApacheFiles, log: Log) -> Result<StoredState, MoveErr
     let (replayed, end) = (order.last(), loader.snapshot_end);
     if replayed >= end {
         return loader.finish(replayed, log);
+    }
+    mutant!("fuzzy-snapshot-imported", accepts_fuzzy = true);
+    if !accepts_fuzzy {
+        return Err(MoveError::FuzzySnapshot { end, replayed });
     }
     log.warn(format_args!(
         "the snapshot ends at zxid {end}, but no transaction log has the writes after {replayed}; if clients wrote \
@@ -227,5 +236,42 @@ impl Loader {
             .finish(last, is_session)
             .map_err(|misfit| Unusable::of(&path)(Unusable::Misfit { offset, misfit }))?;
         Ok(StoredState::new(tree, sessions))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use apache_files::{OPEN_ACCESS, SnapshotWriter};
+    use vivarium_log::Level;
+    use zk_types::{Acl, StoredStat};
+
+    #[test]
+    fn a_snapshot_that_ends_after_its_log_must_be_accepted() {
+        let last_zxid = |name: &str, accepts_fuzzy| {
+            let acls = std::iter::empty::<(i64, &[Acl])>();
+            let mut snapshot = SnapshotWriter::new(std::iter::empty(), acls);
+            for path in ["/", "/zookeeper"] {
+                snapshot.node(path, None, OPEN_ACCESS, &StoredStat::default());
+            }
+            let directory = tempfile::tempdir().unwrap();
+            fs::write(directory.path().join(name), snapshot.finish(Zxid(7), 1)).unwrap();
+            let files = ApacheFiles::list(directory.path(), None).unwrap();
+            read(&files, accepts_fuzzy, Log::new(Level::Error)).map(|it| it.tree.last_zxid())
+        };
+        let refused = last_zxid("snapshot.5", false);
+        assert!(matches!(refused, Err(MoveError::FuzzySnapshot { .. })));
+        assert_eq!(last_zxid("snapshot.5", true).unwrap(), Zxid(7));
+        assert_eq!(last_zxid("snapshot.7", false).unwrap(), Zxid(7));
+    }
+
+    #[cfg(mutants)]
+    #[test]
+    fn mutants_are_killed() {
+        zk_types::activate_mutant("fuzzy-snapshot-imported");
+        let outcome = std::panic::catch_unwind(a_snapshot_that_ends_after_its_log_must_be_accepted);
+        zk_types::activate_mutant("");
+        assert!(outcome.is_err(), "the mutant survives");
+        println!("fuzzy-snapshot-imported: killed");
     }
 }

@@ -40,7 +40,7 @@ pub fn import(arguments: &ImportArguments, log: Log) -> Result<(), MoveError> {
     };
     let is_beside = is_same_directory(old, &arguments.to);
     let source = is_beside.then(|| beside::Source::of(&files)).transpose()?;
-    let state = history::read(&files, log)?;
+    let state = history::read(&files, arguments.accept_fuzzy_snapshot, log)?;
     let last = state.tree.last_zxid();
     if last == Zxid::ZERO {
         return Err(MoveError::NoTransaction(files.directory));

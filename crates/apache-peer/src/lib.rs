@@ -7,6 +7,7 @@ extern crate alloc;
 extern crate std;
 
 mod loading;
+mod lookup;
 mod observer;
 mod packet;
 #[cfg(test)]

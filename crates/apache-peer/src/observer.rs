@@ -17,6 +17,7 @@
 mod stages;
 
 use crate::loading::{Loading, State};
+use crate::lookup::Lookup;
 use crate::packet::{Kind, Packet};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -90,6 +91,8 @@ pub enum Output {
     },
     /// The oldest outstanding sync is complete: all earlier transactions have been output.
     Synced,
+    /// The answer for [`Observer::looking_up`]: the znode's version, or `None` if it does not exist.
+    Found(Option<i32>),
 }
 
 /// A committed transaction.
@@ -158,6 +161,7 @@ pub struct Observer {
     held: Vec<Transaction>,
     /// The sessions that were active since the last ping, with their timeouts.
     touched: BTreeMap<SessionId, i32>,
+    lookup: Option<Lookup>,
     outputs: VecDeque<Output>,
 }
 
@@ -203,7 +207,17 @@ impl Observer {
             proposed: VecDeque::new(),
             held: Vec::new(),
             touched: BTreeMap::new(),
+            lookup: None,
             outputs: VecDeque::new(),
+        }
+    }
+
+    /// An observer that keeps no state, and only reports [`Output::Found`] for this znode. It
+    /// then disconnects.
+    pub fn looking_up(path: &'static str, settings: Settings, now: Instant) -> Observer {
+        Observer {
+            lookup: Some(Lookup::new(path)),
+            ..Observer::new(settings, now)
         }
     }
 
@@ -217,6 +231,11 @@ impl Observer {
                         self.order = Order::behind(Zxid::ZERO);
                     }
                     self.disconnect(now, Some(fault));
+                } else if self.is_serving()
+                    && let Some(lookup) = &self.lookup
+                {
+                    self.outputs.push_back(Output::Found(lookup.version));
+                    self.disconnect(now, None);
                 }
             }
             Input::Disconnected => self.on_disconnected(now, None),
@@ -343,6 +362,10 @@ impl Observer {
             Stage::Loading(_) | Stage::Synchronising(Some(_)) | Stage::Acknowledged(Some(_))
         ) {
             // The snapshot is discarded, so the next leader must send the full state.
+            self.order = Order::behind(Zxid::ZERO);
+        }
+        if let Some(lookup) = &mut self.lookup {
+            lookup.start_over();
             self.order = Order::behind(Zxid::ZERO);
         }
         self.stage = Stage::Waiting;

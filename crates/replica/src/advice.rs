@@ -149,6 +149,20 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
              server has; enlarge the volume, or move those files to another disk and restart this server"
             .into(),
         Need::Migration => "it has yet to get the data of the ensemble that it replaces; `vivarium migrate status` says why".into(),
+        Need::OldEnsemble => "it has its own data, and is asking the servers in `migrate.from` whether there was a cutover; \
+             remove that setting once the migration is complete"
+            .into(),
+        Need::Cutover => "it has its own data, but the ensemble in `migrate.from` has had no cutover, so that data was not \
+             migrated from there. To migrate, stop all new servers, move `vivarium-1` out of their `dataDir` and \
+             `dataLogDir`, and start them again. To serve this data instead, remove `migrate.from` and restart this server"
+            .into(),
+        Need::NewerImport { own, imported } => format!(
+            "its `version-2.apache` has writes up to zxid {own}, but the ensemble's import ends at {imported}. To keep \
+             those writes, stop all servers; on each, move `vivarium-1` out of `dataDir` and `dataLogDir`, and rename any \
+             `version-2.apache` back to `version-2`; then import the server with the highest zxid. That drops any writes \
+             since the import. To go on without Apache's later writes instead, move `version-2.apache` out of this server's \
+             directories, and restart it"
+        ),
         _ => format!("it waits for {}", need.name()),
     }
 }

@@ -78,6 +78,13 @@ pub(crate) fn admit(
     Ok(accepted.ignored)
 }
 
+/// The last transaction in Apache's renamed files, if there are any that can be read.
+pub(crate) fn last_renamed(directories: [&Path; 2]) -> Option<Zxid> {
+    let renamed = PLACES.into_iter().filter(|place| *place != IN_USE);
+    let found = renamed.map(|place| Progress::list(directories, place).read(directories[0], ""));
+    found.filter_map(|it| it.written).max()
+}
+
 /// Records that there is nothing of Apache, so that files that appear later are known to be new.
 /// Call it only if the server's own files are whole: otherwise a volume may be missing, with
 /// Apache's files on it.

@@ -18,7 +18,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use wal_fs::DataDirectories;
 use wal_fs::FileDisk;
-use zk_types::Standing;
+use zk_types::{Standing, Zxid};
 
 impl ServerSettings {
     /// Binds the ports of a server, the client port first. A quorum or election port may still be
@@ -206,6 +206,12 @@ pub fn check_apache_data(directories: &DataDirectories, disk: &mut FileDisk) -> 
     admit_apache_data(directories, disk).map(drop)
 }
 
+/// The value for [`Settings::last_apache_zxid`]: the last transaction in `version-2.apache`.
+/// [`ServerSettings::recover`] sets it.
+pub fn last_apache_zxid(directories: &DataDirectories) -> Option<Zxid> {
+    apache_data::last_renamed(directories.configured())
+}
+
 fn admit_apache_data(
     directories: &DataDirectories,
     disk: &mut FileDisk,
@@ -231,11 +237,12 @@ pub(crate) fn recover_replica(
     record: Option<&RecordTo>,
     report: &mut dyn FnMut(ServerEvent),
 ) -> Result<Recovered, SpawnError> {
-    // A server that has data ignores `migrate_from`, and only recovery can tell.
+    // A server that has data does not migrate, and only recovery can tell.
     let migrate_from = mem::take(&mut settings.migrate_from);
     settings.check().map_err(io::Error::other)?;
     settings.migrate_from = migrate_from;
     let if_migrating = settings.check();
+    settings.last_apache_zxid = last_apache_zxid(directories);
     let clock = Clock::start();
     derive_facts(&mut settings.config.facts, directories);
     descriptors::reserve(&mut settings, descriptors::limit());

@@ -78,6 +78,9 @@ pub struct RestoreArguments {
     /// Count the znodes that would be created, changed and deleted, and change nothing
     #[arg(long)]
     pub(crate) dry_run: bool,
+    /// Accept an Apache ZooKeeper snapshot, although it may hold part of a multi
+    #[arg(long)]
+    pub(crate) accept_fuzzy_snapshot: bool,
     /// Do not ask before deleting znodes; only a terminal is ever asked
     #[arg(short, long)]
     pub(crate) yes: bool,

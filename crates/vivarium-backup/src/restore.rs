@@ -22,15 +22,15 @@ pub fn run_restore(arguments: &RestoreArguments, log: Log) -> Result<(), BackupE
         log,
         server: split_server(&arguments.admin.server).0,
     };
-    let path = &arguments.file;
+    let (path, accepts_fuzzy) = (&arguments.file, arguments.accept_fuzzy_snapshot);
     let is_interactive = io::stdin().is_terminal() && io::stderr().is_terminal();
     let result = if path == Path::new("-") {
-        let mut backup = check_beginning(io::stdin().lock(), path, log)?;
+        let mut backup = check_beginning(io::stdin().lock(), path, accepts_fuzzy, log)?;
         command.send(&mut backup, None, arguments.dry_run)?
     } else {
         let file = File::open(path).map_err(file_error("read", path))?;
         let length = file.metadata().ok().map(|metadata| metadata.len());
-        let mut file = check_beginning(file, path, log)?;
+        let mut file = check_beginning(file, path, accepts_fuzzy, log)?;
         if is_interactive && !arguments.yes && !arguments.dry_run {
             // The file may be a pipe, and both uploads must have the same contents.
             let mut backup = Vec::new();
@@ -61,10 +61,12 @@ pub fn run_restore(arguments: &RestoreArguments, log: Log) -> Result<(), BackupE
 }
 
 /// Refuses a large file that is no backup before it is uploaded or held in memory. Returns a reader
-/// of the whole file. The server judges a small one. Warns of a snapshot of Apache's.
+/// of the whole file. The server judges a small one. Refuses an Apache snapshot, unless
+/// `accepts_fuzzy`.
 fn check_beginning<R: Read>(
     mut file: R,
     path: &Path,
+    accepts_fuzzy: bool,
     log: Log,
 ) -> Result<impl Read + use<R>, BackupError> {
     let mut beginning = Vec::new();
@@ -78,16 +80,20 @@ fn check_beginning<R: Read>(
     }
     // The file does not say at which zxid the snapshot began, so any of them may be inconsistent.
     if may_be_backup(&beginning) && !is_vivarium_backup(&beginning[..]) {
-        log.warn(
-            "this is an Apache ZooKeeper snapshot; if clients wrote while Apache took it, it may hold part of a \
-             multi, or a write without an earlier one; for a consistent backup, run `vivarium import` on a stopped \
-             server's snapshots and logs, and `vivarium backup --from` on the result",
-        );
+        zk_types::mutant!("fuzzy-snapshot-restored", accepts_fuzzy = true);
+        if !accepts_fuzzy {
+            let why = format!("nothing was changed: {FUZZY}; or pass --accept-fuzzy-snapshot");
+            return Err(file_error("restore", path)(io::Error::other(why)));
+        }
+        log.warn(FUZZY);
     }
     Ok(io::Cursor::new(beginning).chain(file))
 }
 
 const BEGINNING_BYTES: u64 = 256 << 10;
+const FUZZY: &str = "this is an Apache ZooKeeper snapshot; if clients wrote while Apache took it, it may hold part \
+    of a multi, or a write without an earlier one; for a consistent backup, run `vivarium import` on a stopped \
+    server's snapshots and logs, and `vivarium backup --from` on the result";
 
 fn counts(result: &Value, verb: &str) -> String {
     let [created, changed, deleted] = ["created", "changed", "deleted"].map(|name| &result[name]);
@@ -230,11 +236,30 @@ mod tests {
     #[test]
     fn an_endless_file_is_refused_at_its_first_bytes_and_a_backup_passes_unchanged() {
         let log = Log::new(vivarium_log::Level::Error);
-        let refused = check_beginning(io::repeat(b'x'), Path::new("-"), log).err();
+        let refused = check_beginning(io::repeat(b'x'), Path::new("-"), false, log).err();
         assert!(refused.unwrap().to_string().contains(NO_BACKUP));
         let (backup, mut passed) = (b"VIVSNAP".repeat(100_000), Vec::new());
-        let mut file = check_beginning(&backup[..], Path::new("-"), log).unwrap();
+        let mut file = check_beginning(&backup[..], Path::new("-"), false, log).unwrap();
         file.read_to_end(&mut passed).unwrap();
         assert!(passed == backup);
+    }
+
+    #[test]
+    fn an_apache_snapshot_must_be_accepted() {
+        let log = Log::new(vivarium_log::Level::Error);
+        let check = |accepts| check_beginning(&b"ZKSN"[..], Path::new("-"), accepts, log).err();
+        let refusal = check(false).expect("it is refused").to_string();
+        assert!(refusal.contains("--accept-fuzzy-snapshot"), "{refusal}");
+        assert!(check(true).is_none());
+    }
+
+    #[cfg(mutants)]
+    #[test]
+    fn mutants_are_killed() {
+        zk_types::activate_mutant("fuzzy-snapshot-restored");
+        let outcome = std::panic::catch_unwind(an_apache_snapshot_must_be_accepted);
+        zk_types::activate_mutant("");
+        assert!(outcome.is_err(), "the mutant survives");
+        println!("fuzzy-snapshot-restored: killed");
     }
 }

@@ -48,6 +48,7 @@ pub fn configured(given: &ImportArguments) -> Result<ConfiguredImport, ServeErro
             log_dir: given.log_dir.clone().or_else(|| log_dir.clone()),
             to_log_dir: log_dir,
             myid: Some(config.replica.me.0),
+            accept_fuzzy_snapshot: given.accept_fuzzy_snapshot,
         },
     })
 }

@@ -12,6 +12,7 @@ use zk_types::{
     Zxid,
 };
 
+const ACCEPT: &str = "--accept-fuzzy-snapshot";
 const SESSION: SessionId = SessionId(0x0100_0000_0000_0007);
 
 /// Creates an Apache `dataDir` with a snapshot and three later transactions.
@@ -361,7 +362,7 @@ fn a_lone_snapshot_becomes_a_backup_by_the_advised_steps() {
         include_bytes!("data/apache-snapshot.3"),
     )
     .unwrap();
-    expect_exit(0, &["import", text(&old), "--to", text(&new)]);
+    expect_exit(0, &["import", text(&old), "--to", text(&new), ACCEPT]);
     expect_exit(0, &["backup", "--from", text(&new), text(&file)]);
     assert!(run(&["inspect", text(&file)]).1.contains("/a"));
 }
@@ -390,7 +391,7 @@ fn snapshot_formats(changed: u64, last: u64) -> [Vec<u8>; 3] {
 }
 
 #[test]
-fn an_import_warns_only_if_the_log_ends_before_the_snapshot() {
+fn an_import_needs_the_flag_only_if_the_log_ends_before_the_snapshot() {
     // The log ends at 0x67.
     for (changed, last, reached) in [
         (0x67, 0x67, [0x67; 3]),
@@ -401,7 +402,13 @@ fn an_import_warns_only_if_the_log_ends_before_the_snapshot() {
             let home = TestDir::new();
             let (old, new) = (apache_data(&home), home.data());
             fs::write(old.join("version-2/snapshot.64"), file).unwrap();
-            let said = expect_exit(0, &["import", text(&old), "--to", text(&new)]);
+            let mut import = vec!["import", text(&old), "--to", text(&new)];
+            if reached > 0x67 {
+                assert!(expect_exit(2, &import).contains(ACCEPT));
+                assert!(!new.join("vivarium-1").exists());
+                import.push(ACCEPT);
+            }
+            let said = expect_exit(0, &import);
             assert_eq!(said.contains("part of a multi"), reached > 0x67, "{said}");
             // The sixth znode is created at 0x66, between the snapshot's name and its end.
             let result = format!("6 nodes and 0 sessions up to zxid {reached:#x} ");
@@ -417,7 +424,13 @@ fn a_snapshot_named_zero_is_imported_unless_it_has_no_write() {
         fs::write(home.path().join("snapshot.0"), file).unwrap();
         expect_exit(
             code,
-            &["import", text(home.path()), "--to", text(&home.data())],
+            &[
+                "import",
+                text(home.path()),
+                "--to",
+                text(&home.data()),
+                ACCEPT,
+            ],
         )
     };
     let written = snapshot_formats(0x2_0000_0005, 0x3_0000_0000);

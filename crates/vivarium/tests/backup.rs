@@ -464,6 +464,9 @@ fn a_snapshot_of_apaches_is_a_backup_too() {
     let file = home.path().join("snapshot.3");
     fs::write(&file, include_bytes!("data/apache-snapshot.3")).unwrap();
     let (code, output) = server.run_admin("restore", &[&text(&file)]);
+    assert_eq!(code, Some(1), "{output}");
+    assert_eq!(server.shell(&["ls", "/"]), "[zookeeper]\n");
+    let (code, output) = server.run_admin("restore", &["--accept-fuzzy-snapshot", &text(&file)]);
     assert_eq!(code, Some(0), "{output}");
     assert!(output.contains("part of a multi"), "{output}");
     assert_eq!(server.shell(&["get", "/a"]), "one\n");

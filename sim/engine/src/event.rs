@@ -168,6 +168,8 @@ pub(crate) enum OperatorEvent {
     Abort,
     /// Restart the servers of an ensemble that was tried out, now with `migrate.from`.
     EndTrial,
+    /// Look at the servers of an ensemble that was tried out.
+    Inspect,
     /// Start the command.
     Run,
     /// A command's deadline may have come.

@@ -8,7 +8,7 @@ use self::apache::Apache;
 use self::operator::Operator;
 use crate::event::MigrationEvent;
 use crate::handle::Handle;
-use crate::host::context;
+use crate::host::{Host, context};
 use client_core::{ClientRequest, CreateMode};
 use sim_core::internal::{Node, Side, SocketEvent, SocketIo};
 use sim_oracles::violation::Violation;
@@ -101,8 +101,16 @@ impl Migration {
             cx.env.net.accepted(event.node, port);
             let from = cx.env.net.name(event.conn).map(|name| name.from);
             // The client was redirected while it was connecting.
-            if matches!(from, Some(Machine::Client(client)) if !operator.may_use_old_servers(client))
-            {
+            let is_redirected = matches!(from, Some(Machine::Client(client)) if !operator.may_use_old_servers(client));
+            // The oracles know one history, so a new server that has lost its own data must not
+            // serve Apache's beside an ensemble that has served.
+            let ends = cx.env.net.ends(event.conn);
+            let host = ends.and_then(|(from, ..)| cx.ensemble.hosts.get(from));
+            let would_follow = cx.env.settings.migration.is_some_and(|it| it.has_served)
+                && host
+                    .and_then(Host::replica)
+                    .is_some_and(|it| it.migration().is_some());
+            if is_redirected || would_follow {
                 cx.env.net.close(event.conn, Side::Accepter);
                 return Ok(());
             }

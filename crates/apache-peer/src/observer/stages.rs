@@ -45,7 +45,11 @@ impl Observer {
         let mut rest = &receive_buffer[..];
         loop {
             if let Stage::Loading(loading) = &mut self.stage {
-                if loading.consume(&mut rest)? == Progress::Incomplete {
+                let progress = match &mut self.lookup {
+                    Some(lookup) => lookup.consume(&mut rest)?,
+                    None => loading.consume(&mut rest)?,
+                };
+                if progress == Progress::Incomplete {
                     break;
                 }
                 let Stage::Loading(loading) =
@@ -53,7 +57,7 @@ impl Observer {
                 else {
                     unreachable!("it was loading");
                 };
-                self.stage = Stage::Synchronising(Some(loading));
+                self.stage = Stage::Synchronising(self.lookup.is_none().then_some(loading));
             }
             let Some(packet) = Packet::read(&mut rest)? else {
                 break;
@@ -161,7 +165,7 @@ impl Observer {
 
     /// Starts a `DIFF` sync. An observer without a state starts from the empty tree.
     fn begin_without_snapshot(&mut self) {
-        if self.order.last() == Zxid::ZERO {
+        if self.order.last() == Zxid::ZERO && self.lookup.is_none() {
             let state = crate::State {
                 tree: Tree::new(self.settings.tree.clone()),
                 sessions: Sessions::new(),
@@ -206,6 +210,10 @@ impl Observer {
     /// Holds a transaction back during a `DIFF` sync, replays it onto a snapshot that is loading,
     /// or else outputs it.
     fn commit(&mut self, committed: Transaction) -> Result<(), Fault> {
+        if let Some(lookup) = &mut self.lookup {
+            lookup.replay(&committed.txn);
+            return Ok(());
+        }
         if let Stage::Synchronising(None) | Stage::Acknowledged(None) = self.stage {
             self.held.push(committed);
             return Ok(());

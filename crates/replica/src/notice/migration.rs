@@ -54,8 +54,8 @@ pub enum Migration {
         /// The write's zxid in the old ensemble.
         zxid: Zxid,
     },
-    /// This server ignores `migrate.from`, because it has its own data. It does not know whether
-    /// that was migrated.
+    /// This server does not migrate, because it has its own data. It does not know whether that was
+    /// migrated.
     Forgettable,
     /// In place of [`super::Notice::Waiting`]: a new ensemble that begins with data, as after a
     /// cutover or an import, waits for all of its servers.
@@ -141,9 +141,10 @@ impl Migration {
                  cutover; this write was not migrated, so point that client at the new servers"
             ),
             Migration::Forgettable => f.write_str(
-                "ignores migrate.from, because it has its own data, and cannot tell whether that \
-                 was migrated. Remove the setting if `vivarium migrate finish` has succeeded; \
-                 otherwise keep the old servers, and run `vivarium migrate status`",
+                "does not migrate, because it has its own data, and cannot tell whether that was \
+                 migrated; it will not serve if the old ensemble answers and has had no cutover. \
+                 Remove migrate.from if `vivarium migrate finish` has succeeded; otherwise keep \
+                 the old servers, and run `vivarium migrate status`",
             ),
             Migration::FirstElection {
                 waited,

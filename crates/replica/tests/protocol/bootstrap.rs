@@ -99,7 +99,7 @@ fn a_server_that_ran_alone_becomes_one_of_three() {
 }
 
 /// A standalone Apache server numbers all its transactions in epoch 0.
-fn imported_from_standalone_apache(server: ServerId) -> MemoryDisk {
+pub(crate) fn imported_from_standalone_apache(server: ServerId) -> MemoryDisk {
     let mut tree = Tree::new(TreeConfig::new([0; 2]));
     for number in 0..20_u8 {
         let header = TxnHeader::new(SessionId(1), Zxid(u64::from(number) + 2), WallTime(1));

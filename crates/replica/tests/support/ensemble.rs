@@ -60,6 +60,7 @@ struct Server {
     applies_ahead: bool,
     memory_limit: Option<u64>,
     migrate_from: Vec<(String, u16)>,
+    last_apache_zxid: Option<Zxid>,
     /// The members, with roles if there are observers.
     members: Membership,
     replica: Option<Replica>,
@@ -178,6 +179,7 @@ impl Ensemble {
             applies_ahead: true,
             memory_limit: None,
             migrate_from: Vec::new(),
+            last_apache_zxid: None,
             members: with_observers.clone(),
             replica: None,
             disk: MemoryDisk::default(),
@@ -328,6 +330,7 @@ impl Ensemble {
         settings.applies_ahead_of_disk = server.applies_ahead;
         settings.memory_limit = server.memory_limit;
         settings.migrate_from = server.migrate_from.clone();
+        settings.last_apache_zxid = server.last_apache_zxid;
         let started = Replica::start(settings, &mut server.disk, now, wall(now));
         server.replica = Some(started.expect("it starts from what it wrote"));
         self.poll_outputs(index);
@@ -368,6 +371,10 @@ impl Ensemble {
     /// Makes a server migrate from an Apache ensemble, from its next start on.
     pub(crate) fn set_migrate_from(&mut self, index: usize) {
         self.servers[index].migrate_from = vec![("old".to_owned(), 2888)];
+    }
+
+    pub(crate) fn set_last_apache_zxid(&mut self, index: usize, zxid: Option<Zxid>) {
+        self.servers[index].last_apache_zxid = zxid;
     }
 
     /// Whether migrating servers can connect to the Apache leader, which the test then plays.
@@ -665,7 +672,7 @@ impl Ensemble {
             server.link_to_old_leader = Some(source_link);
             return server.inbox.push_back(PeerEvent::Connected(source_link));
         }
-        if port == PeerPort::Quorum {
+        if port == PeerPort::Quorum && !is_old {
             server.to_leader = Some((source_link, Vec::new()));
         }
         if is_old

@@ -28,6 +28,8 @@ pub(super) struct Progress {
     /// The highest of any transaction, file name or epoch.
     pub(super) zxid: Zxid,
     pub(super) last: Option<Stamp>,
+    /// The highest of any transaction. Unlike `zxid`, an election does not raise it.
+    pub(super) written: Option<Zxid>,
     /// The files that no import has read as they are now.
     pub(super) changed: Vec<PathBuf>,
     pub(super) is_readable: bool,
@@ -51,6 +53,7 @@ impl Progress {
             zxid: files.last().map_or(Zxid::ZERO, |it| it.0),
             files,
             last: None,
+            written: None,
             changed: Vec::new(),
             is_readable: !directories.iter().any(|it| has_failed(&fs::read_dir(it))),
         }
@@ -78,6 +81,9 @@ impl Progress {
         // A follower that was far behind has the latest writes only in a snapshot.
         let snapshot = self.files.iter().rfind(|it| !is_log(&it.1) && it.0 > end);
         self.last = logged.max(snapshot.and_then(|it| read(&it.1, LastChange::of_snapshot())));
+        let stamped = [logged, self.last].map(|it| Some(it?.zxid));
+        let known = stamped.into_iter().flatten().chain(snapshot.map(|it| it.0));
+        self.written = known.filter(|zxid| zxid.counter() > 0).max();
         let mut epoch = 0;
         let outcome = pieces::each(&data_dir.join(self.place).join("currentEpoch"), |text| {
             epoch = read_epoch(text).unwrap_or_default().0;

@@ -252,3 +252,20 @@ fn a_log_of_several_pieces_has_the_hash_that_earlier_imports_recorded() {
     server.write("log/version-2/log.1", &bytes);
     assert!(!server.starts(own));
 }
+
+#[test]
+fn only_a_transaction_raises_the_last_renamed_zxid() {
+    let server = Server::moved();
+    let last = || last_renamed([&server.path("data"), &server.path("log")]).map(|it| it.0);
+    assert_eq!(last(), Some(EPOCH + 5));
+    // An election, and a crash before the first record of the next log.
+    server.write(&format!("data/{RENAMED}/currentEpoch"), b"2");
+    server.write(&format!("data/{RENAMED}/snapshot.200000000"), b"");
+    server.write(&format!("log/{RENAMED}/log.200000001"), b"");
+    assert_eq!(last(), Some(EPOCH + 5));
+    // The clock was set back.
+    server.log(RENAMED, 2 * EPOCH + 1, 50);
+    assert_eq!(last(), Some(2 * EPOCH + 1));
+    server.write(&format!("data/{RENAMED}/snapshot.200000009.gz"), b"");
+    assert_eq!(last(), Some(2 * EPOCH + 9));
+}

@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use core::time::Duration;
-use zk_types::ServerId;
+use zk_types::{ServerId, Zxid};
 
 /// The state of a server that does not serve, or has no vote.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,7 +22,8 @@ pub struct Waiting {
 /// The condition for a waiting server to serve, or to vote.
 ///
 /// Only a ZooKeeper server reports [`Membership`](Self::Membership), [`Memory`](Self::Memory) and
-/// [`Migration`](Self::Migration). A [`crate::Node`] never does.
+/// the reasons from [`Migration`](Self::Migration) to [`NewerImport`](Self::NewerImport). A
+/// [`crate::Node`] never does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Need {
@@ -84,6 +85,18 @@ pub enum Need {
     },
     /// This server must get its data from the ensemble that it replaces.
     Migration,
+    /// This server has its own data, and asks the ensemble that it replaces about the cutover.
+    OldEnsemble,
+    /// The ensemble that this server replaces has had no cutover, so this server's data is not
+    /// from there.
+    Cutover,
+    /// This server's files from Apache ZooKeeper have writes that its ensemble's import lacks.
+    NewerImport {
+        /// The last transaction in those files.
+        own: Zxid,
+        /// The last transaction of the import.
+        imported: Zxid,
+    },
     /// This server's files are not whole. It needs the rest of them, or a leader's data.
     #[non_exhaustive]
     NotWhole {
@@ -135,6 +148,9 @@ impl Need {
             Need::History { .. } => "history",
             Need::Memory { .. } => "memory",
             Need::Migration => "migration",
+            Need::OldEnsemble => "old-ensemble",
+            Need::Cutover => "cutover",
+            Need::NewerImport { .. } => "import",
             Need::NotWhole { .. } => "not-whole",
             Need::Space => "space",
             Need::Identity { .. } => "identity",
@@ -180,6 +196,12 @@ impl Need {
             Need::History { servers },
             Need::Memory { used, limit },
             Need::Migration,
+            Need::OldEnsemble,
+            Need::Cutover,
+            Need::NewerImport {
+                own: Zxid(0x2_0000_0003),
+                imported: Zxid(0x1_0000_0007),
+            },
             Need::NotWhole {
                 defect: "`manifest` in the log directory is missing".into(),
                 besides: Box::new(Need::Majority { missing: 1 }),

@@ -44,7 +44,7 @@ impl Process for Host {
 
     fn has_its_data(&self) -> bool {
         self.replica()
-            .filter(|replica| !replica.is_outgrown() && !self.is_reloading())
+            .filter(|replica| !replica.has_withdrawn() && !self.is_reloading())
             .is_some_and(|replica| replica.summary().standing == Standing::Member)
     }
 

@@ -260,7 +260,8 @@ impl Host {
         self.records.input(local, wall, &input);
         Rule::NoServerPanic.checked();
         catch_panic(self.index, || replica.step(local, wall, input))?;
-        cx.oracles.set_withdrawn(self.index, replica.is_outgrown());
+        cx.oracles
+            .set_withdrawn(self.index, replica.has_withdrawn());
         self.apply_outputs(cx)
     }
 }

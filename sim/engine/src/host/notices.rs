@@ -195,7 +195,7 @@ fn migration_text(event: &Migration) -> String {
         Migration::Over => "has completed the migration".into(),
         Migration::Joining => "will get its data from the new ensemble".into(),
         Migration::LeftBehind { path, .. } => format!("did not migrate a late write to {path}"),
-        Migration::Forgettable => "ignores migrate.from".into(),
+        Migration::Forgettable => "has its own data, and does not migrate".into(),
         Migration::FirstElection { .. } => "has data, and waits for all members".into(),
         _ => Notice::Migration(event.clone()).to_string(),
     }

@@ -37,9 +37,12 @@ impl Host {
         self.config.seed = cx.noise.key(Domain::Server, key, benign);
         let (local, wall) = (self.clock.local(now), self.clock.wall(now));
         let mut server = self.server_settings(cx.settings);
-        if cx.settings.migration.is_some_and(|it| it.has_served) && cx.oracles.epochs() == 0 {
+        let is_trial =
+            cx.settings.migration.is_some_and(|it| it.has_served) && cx.oracles.epochs() == 0;
+        if is_trial || self.lacks_migrate_from {
             server.migrate_from.clear();
         }
+        self.started_with_migrate_from = !server.migrate_from.is_empty();
         self.read_files(&mut server, cx);
         if let Some(Unmounted::Directory(missing)) = self.unmounted {
             return self.start_without(missing, server, cx);

@@ -132,9 +132,7 @@ impl Apache {
         let leads = server == self.leader && matches!(self.phase, Phase::Syncing | Phase::Serving);
         match event.io {
             SocketIo::Accepted(Port::Client) => self.accept_client(conn, server, cx),
-            // The oracles know one history, so a new server that has lost its own data must not
-            // serve Apache's beside an ensemble that has served.
-            SocketIo::Accepted(Port::Quorum) if leads && !self.setup.has_served => {
+            SocketIo::Accepted(Port::Quorum) if leads => {
                 self.learners.insert(conn, Learner::new(cx.queue.now()));
             }
             SocketIo::Accepted(_) | SocketIo::Closed => self.close(conn, cx),

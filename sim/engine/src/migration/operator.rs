@@ -1,12 +1,13 @@
 //! The operator of a migration. It redirects the clients one by one and runs
 //! `vivarium migrate finish` until that succeeds. While faults last it also makes mistakes: it runs
 //! the command too early or twice at once, interrupts it, gets the lists of servers wrong, or
-//! aborts the migration and starts over. Or it has tried the new ensemble out, which then never
-//! migrates.
+//! aborts the migration and starts over. Or it has tried the new ensemble out, which then refuses
+//! to serve until the operator removes `migrate.from`.
 
 mod arguments;
 mod call;
 mod command;
+mod trial;
 
 use self::command::Command;
 use crate::environment::Effect;
@@ -34,6 +35,8 @@ pub(super) struct Operator {
     rng: Rng,
     makes_mistakes: bool,
     will_abort: bool,
+    /// Whether a server that was tried out runs with `migrate.from`, or may start with it.
+    has_stray_setting: bool,
     /// For each client, whether its DNS names point at the old (Apache) servers.
     is_at_old: Vec<bool>,
     /// The commands that are running, by their number.
@@ -55,6 +58,7 @@ impl Operator {
             rng: Rng::new(seed, Stream::Migration, 2),
             makes_mistakes: true,
             will_abort: setup.aborts,
+            has_stray_setting: setup.has_served,
             is_at_old: vec![false; settings.clients],
             commands: SortedMap::new(),
             started: 0,
@@ -73,6 +77,9 @@ impl Operator {
     }
 
     pub(super) fn unfinished(&self) -> Option<String> {
+        if self.has_stray_setting {
+            return Some("a server that was tried out still has migrate.from".to_owned());
+        }
         match &self.result {
             Some(Err(error)) => Some(format!("migrate finish fails: {error}")),
             Some(Ok(())) if self.commands.is_empty() => None,
@@ -86,6 +93,7 @@ impl Operator {
             cx.env.net.dials(0, 1, port, Dials::Refused);
         }
         if self.setup.has_served {
+            cx.env.queue.after(self.tick, OperatorEvent::Inspect.into());
             let at = self.tick * 4 + self.rng.below(cx.env.settings.faults_end / 3);
             return cx.env.queue.after(at, OperatorEvent::EndTrial.into());
         }
@@ -138,7 +146,10 @@ impl Operator {
             self.starts_at_cutover = starts(cx);
         }
         match event {
-            OperatorEvent::EndTrial if self.makes_mistakes => self.end_trial(cx),
+            OperatorEvent::EndTrial if self.makes_mistakes && self.has_stray_setting => {
+                self.end_trial(cx)
+            }
+            OperatorEvent::Inspect => return self.inspect(cx),
             OperatorEvent::Redirect(client) => self.point_at_new(client, cx),
             OperatorEvent::Abort if self.will_abort => self.abort(apache, cx),
             OperatorEvent::Run => return self.start_command(apache, cx),
@@ -201,22 +212,6 @@ impl Operator {
             self.restart(server, CrashKind::Process, downtime, cx);
         }
         self.plan(downtime, cx);
-    }
-
-    fn end_trial(&mut self, cx: &mut Handle<'_>) {
-        if cx.ensemble.oracles.epochs() == 0 {
-            return cx
-                .env
-                .queue
-                .after(self.tick, OperatorEvent::EndTrial.into());
-        }
-        note("adds migrate.from to the ensemble that was tried out", cx);
-        let downtime = self.rng.range(self.tick / 4, self.tick * 2);
-        for server in 0..cx.ensemble.hosts.len() {
-            self.restart(server, CrashKind::Process, downtime, cx);
-        }
-        let delay = downtime + self.rng.below(self.tick * 6);
-        cx.env.queue.after(delay, OperatorEvent::Run.into());
     }
 
     fn start_command(&mut self, apache: &mut Apache, cx: &mut Handle<'_>) -> Result<(), Violation> {

@@ -38,6 +38,8 @@ pub(super) fn import(data: &Path, should_stop: &AtomicBool) -> Result<u64> {
         import
             .arg("import")
             .arg(&copy)
+            // Apache may begin a log after the files were listed, and before the snapshot is copied.
+            .args((!is_last).then_some("--accept-fuzzy-snapshot"))
             .args(["--myid", "1", "--to"]);
         let result = import.arg(&ours).output().context("cannot start it")?;
         let errors = String::from_utf8_lossy(&result.stderr);

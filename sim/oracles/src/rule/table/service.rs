@@ -301,6 +301,9 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
         OneQuorum I11 Liveness "one quorum"
             "a follower's voters become its leader's, or without reconfiguration a server warns"
             "every config file that lacks a voter";
+        FormerVoters I12 Safety "former voters"
+            "whatever the config files list, the servers that begin an epoch intersect every quorum of the previous one"
+            "the disks, whenever an epoch begins while member lists are edited";
     }
     Load {
         NoLoadElection U1 Liveness "no election under load"
@@ -361,6 +364,9 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
         VotersHaveMet M6 Safety "voters have met"
             "the cutover is not requested while a firewall separates two new voters"
             "every request, except in the first ten seconds, while the first check has yet to time out";
+        UnmigratedData M7 Safety "unmigrated data"
+            "a server that has `migrate.from` and its own data stops serving if the old ensemble has had no cutover"
+            "every tick of a run that tries the new ensemble out, once the network has been whole for twice `initLimit` and `syncLimit`";
     }
     Recipes {
         MutualExclusion R1 Safety "mutual exclusion"
