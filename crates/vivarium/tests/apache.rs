@@ -86,6 +86,32 @@ fn text(path: &Path) -> &str {
 }
 
 #[test]
+fn an_import_warns_of_a_parent_that_runs_out_of_sequence_numbers() {
+    let home = TestDir::new();
+    let old = apache_data(&home);
+    let header = TxnHeader {
+        session: SESSION,
+        cxid: 1,
+        zxid: Zxid(0x68),
+        time: WallTime(3_000),
+    };
+    let create = Txn::Create(CreateTxn {
+        path: "/app/late".into(),
+        data: None,
+        acl: Acl::open().to_vec(),
+        kind: NodeKind::Persistent,
+        parent_cversion: i32::MAX - 9,
+        with_stat: false,
+    });
+    let mut log = LogWriter::new();
+    log.append(&header, &create, None);
+    fs::write(old.join("version-2/log.68"), log.take()).unwrap();
+    let (code, out, error) = run(&["import", text(&old), "--to", text(&home.data())]);
+    assert_eq!(code, Some(0), "{error}");
+    assert!((out + &error).contains("/app has 10 of its"), "{error}");
+}
+
+#[test]
 fn apache_data_survives_import_and_export() {
     let home = TestDir::new();
     let old = apache_data(&home);
