@@ -2,6 +2,7 @@
 
 use crate::histories::{HistoryId, Write};
 use crate::machines::Machines;
+use crate::mistake::Mistake;
 use crate::site::Site;
 use client_core::{ClientError, ClientRequest, Create};
 use sim_core::internal::{Event, Micros, Port, SocketId};
@@ -129,6 +130,7 @@ impl Clients {
         &mut self,
         client: usize,
         event: Event,
+        mistake: Option<&Mistake>,
         site: &mut Site,
     ) -> Result<(), Violation> {
         match event {
@@ -142,7 +144,7 @@ impl Clients {
                 site.machines
                     .send(client, socket, handshake.flag(false).into_bare_frame());
             }
-            Event::Bytes(socket, bytes) => self.receive(socket, &bytes, site)?,
+            Event::Bytes(socket, bytes) => self.receive(socket, &bytes, mistake, site)?,
             Event::Closed(socket) => {
                 if let Some(mut call) = self.calls.remove(&socket) {
                     let outcome = format!("error: {}", ClientError::ConnectionLoss);
@@ -164,6 +166,7 @@ impl Clients {
         &mut self,
         socket: SocketId,
         bytes: &[u8],
+        mistake: Option<&Mistake>,
         site: &mut Site,
     ) -> Result<(), Violation> {
         let call = self
@@ -223,6 +226,9 @@ impl Clients {
                         };
                         site.histories.on_acknowledged(call.history, write);
                         self.last_write.insert(call.server, call.began);
+                        if let Some(mistake) = mistake {
+                            mistake.on_acknowledged(call.server, (&create.path, zxid), site)?;
+                        }
                         if is_same_process {
                             site.check_tree(call.server, call.began)?;
                         }

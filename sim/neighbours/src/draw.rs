@@ -1,5 +1,7 @@
 //! Draws the script of a seed.
 
+mod edits;
+
 use client_core::{ClientRequest, Create, CreateMode, CreateReply};
 use sim_core::internal::{Micros, NoiseRules, Port, Rng, SECOND};
 use sim_script::draws::Stream;
@@ -30,7 +32,7 @@ pub(crate) fn draw(seed: u64) -> Script {
     }
     for _ in 0..draw.rng.range(1, 3) {
         draw.work(2 * draw.tick);
-        draw.mistake();
+        draw.mistake(knobs.voters());
         draw.now += 4 * draw.tick;
     }
     draw.ops.sort_by_key(|op| op.at);
@@ -59,7 +61,7 @@ struct Draw {
 }
 
 impl Draw {
-    fn mistake(&mut self) {
+    fn mistake(&mut self, voters: usize) {
         let size = self.size;
         let server = self.rng.index(2 * size);
         let first = server - server % size;
@@ -78,7 +80,11 @@ impl Draw {
             duration,
             crash,
         };
-        let fault = match self.rng.below(16) {
+        // More servers allow more lists.
+        if self.rng.percent(if size > 3 { 50 } else { 20 }) {
+            return self.edit_lists(&ensemble, voters);
+        }
+        let fault = match self.rng.below(18) {
             0 | 1 => swap(neighbour(server)),
             2 | 3 => {
                 self.fork(server);
@@ -136,6 +142,11 @@ impl Draw {
             14 => {
                 self.inject(Fault::StaleFiles { server, duration });
                 return self.work(2 * duration);
+            }
+            15 => return self.mount_late(server, &ensemble),
+            16 => {
+                self.inject(Fault::Refound { server, duration });
+                return self.work(duration + 2 * self.tick);
             }
             _ => return self.grow(duration),
         };

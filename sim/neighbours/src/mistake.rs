@@ -1,10 +1,13 @@
 //! An operator's mistake, from the moment it is made until it is corrected, and the reaction that
 //! it requires.
 
+mod edits;
+mod late_volume;
 mod making;
 mod restoring;
 mod stale_files;
 
+use self::edits::Edits;
 use crate::clients::Clients;
 use crate::histories::HistoryId;
 use crate::site::{Site, Volume};
@@ -12,6 +15,8 @@ use sim_core::internal::Micros;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_oracles::void::Void;
+use sim_script::members::id;
+use wal::Wal;
 
 pub(crate) struct Mistake {
     stage: Stage,
@@ -24,8 +29,9 @@ pub(crate) struct Mistake {
     kept: Vec<(usize, String)>,
     /// Whether the returned member has writes that only an operator may give up.
     has_standalone_writes: bool,
-    /// The volumes that were copied so far.
+    /// The volumes that were copied so far, or the one that is not mounted.
     copies: Vec<Volume>,
+    edits: Edits,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -47,9 +53,22 @@ enum Stage {
         server: usize,
         parent: HistoryId,
     },
-    /// All members of the history `parent` run standalone, without writes.
-    AllStandalone {
-        parent: HistoryId,
+    /// Servers run with edited member lists.
+    Edited,
+    /// The operator undoes the edits, the latest first.
+    Undoing,
+    Undone,
+    /// The undo was too large an edit, so all servers vote for a while.
+    Promoted,
+    /// A server runs on an empty mount point, until its volume is back.
+    Unmounted {
+        server: usize,
+        /// The checks in a row at which it had a vote, and all its peers served.
+        calm_checks: u8,
+    },
+    /// A member lists no other voter, and the others are stopped.
+    Refounded {
+        server: usize,
     },
     /// A member is back in its ensemble with other writes than `parent`, and its former data is
     /// gone.
@@ -59,8 +78,6 @@ enum Stage {
     },
     /// A member runs standalone, and the others are stopped.
     Shrunk {
-        /// Whether the member had no history id, and so draws one that the others do not share.
-        draws_id: bool,
         server: usize,
         parent: HistoryId,
     },
@@ -100,11 +117,26 @@ impl Mistake {
     /// Whether the uninvolved servers must keep their leader. After a correction, readmitting a
     /// server may take a new epoch.
     pub(crate) fn forbids_elections(&self) -> bool {
-        self.stage != Stage::Corrected
+        !matches!(self.stage, Stage::Corrected | Stage::Unmounted { .. })
     }
 
-    pub(crate) fn allows_writes(&self, server: usize) -> bool {
-        !matches!(self.stage, Stage::AllStandalone { .. }) || !self.involved.contains(&server)
+    /// Does what the operator does in the course of a stage. `is_calm` means that no fault was
+    /// recent.
+    pub(crate) fn watch(&mut self, is_calm: bool, site: &mut Site) -> Result<(), Violation> {
+        if let Stage::Standalone { server, .. }
+        | Stage::Shrunk { server, .. }
+        | Stage::Refounded { server } = self.stage
+        {
+            return refound_if_advised(server, site);
+        }
+        if let Stage::Edited | Stage::Undoing | Stage::Undone | Stage::Promoted = self.stage {
+            self.check_reasons(site)?;
+        }
+        if self.stage == Stage::Undone {
+            self.complete_undo(site);
+        }
+        self.return_volume(is_calm, site);
+        Ok(())
     }
 
     pub(crate) fn has_wrong_file(&self, server: usize) -> bool {
@@ -127,6 +159,7 @@ impl Mistake {
         !matches!(
             self.stage,
             Stage::Shrunk { .. }
+                | Stage::Refounded { .. }
                 | Stage::Regrown { .. }
                 | Stage::Copying { .. }
                 | Stage::Versioned { .. }
@@ -218,13 +251,17 @@ impl Mistake {
                 .filter(|_| involved().all(|it| is_silent(&it))),
             // The next stage depends on whether the tree has a write, so none may be in flight.
             Stage::Standalone { .. }
-            | Stage::AllStandalone { .. }
+            | Stage::Refounded { .. }
             | Stage::Shrunk { .. }
             | Stage::Separate => {
                 let busy = involved().find(|it| is_out(it) || clients.is_calling(*it));
-                return busy.map(|server| {
-                    rule.violated_by(server, "does not answer as a standalone server")
-                });
+                return busy.map(|server| rule.violated_by(server, "does not answer by itself"));
+            }
+            Stage::Edited => return self.pending_while_edited(site),
+            Stage::Undone | Stage::Promoted => return self.pending_after_undo(site),
+            Stage::Unmounted { server, .. } => {
+                let what = "does not rejoin with its empty mount point";
+                return (!self.copies.is_empty()).then(|| rule.violated_by(server, what));
             }
             Stage::Restored => return restoring::pending(&self.involved, site),
             Stage::StaleList { server } => return stale_files::pending(server, site),
@@ -237,6 +274,7 @@ impl Mistake {
             | Stage::Unreachable
             | Stage::Cloned { .. }
             | Stage::Copying { .. }
+            | Stage::Undoing
             | Stage::Corrected => None,
         };
         silent.map(|server| {
@@ -259,11 +297,13 @@ impl Mistake {
                 return Ok(None);
             }
             Stage::Standalone { server, parent } | Stage::Shrunk { server, parent, .. } => {
-                self.rejoin(server, parent, site)
+                Some(self.rejoin(server, parent, site))
             }
+            Stage::Edited | Stage::Undoing => Some(self.undo_edit(site)),
+            Stage::Promoted => Some(self.demote_observers(site)),
             Stage::Separate => self.join_spares(site),
             Stage::Copying { first, gap } => Some(self.copy_or_restore(first, gap, site)),
-            Stage::Restored => None,
+            Stage::Restored | Stage::Undone | Stage::Unmounted { .. } => None,
             Stage::Versioned { server } => {
                 Some(stale_files::drop_a_voter(server, self.duration, site))
             }
@@ -271,7 +311,7 @@ impl Mistake {
             | Stage::Misaddressed { .. }
             | Stage::Unreachable
             | Stage::Cloned { .. }
-            | Stage::AllStandalone { .. }
+            | Stage::Refounded { .. }
             | Stage::Returned { .. }
             | Stage::Regrown { .. }
             | Stage::StaleList { .. }
@@ -305,6 +345,7 @@ impl Mistake {
             kept,
             has_standalone_writes: false,
             copies: Vec::new(),
+            edits: Edits::default(),
         }
     }
 
@@ -315,11 +356,17 @@ impl Mistake {
                 site.restart(server, 0);
                 site.servers[server].correct_lines(&site.machines);
             }
-            Stage::AllStandalone { parent } => {
-                for &server in &self.involved {
-                    site.restart(server, 0);
-                    site.servers[server].is_standalone = false;
-                    site.servers[server].history = parent;
+            Stage::Refounded { server } => {
+                let (list, history) = (
+                    site.machines.member_list(server),
+                    site.servers[server].history,
+                );
+                for member in site.machines.group_of(server) {
+                    site.restart(member, 0);
+                    site.servers[member].set_members(&list, &site.machines);
+                    if member != server {
+                        site.mount(member, Volume::empty(history));
+                    }
                 }
             }
             Stage::Unreachable => site.machines.unreachable.clear(),
@@ -342,14 +389,19 @@ impl Mistake {
             | Stage::Separate
             | Stage::Copying { .. }
             | Stage::Restored
+            | Stage::Edited
+            | Stage::Undoing
+            | Stage::Undone
+            | Stage::Promoted
+            | Stage::Unmounted { .. }
             | Stage::Versioned { .. } => {
                 unreachable!("another stage follows")
             }
         }
     }
 
-    /// Restarts a standalone member with its member list. Returns `None` if that is all it takes.
-    fn rejoin(&self, server: usize, parent: HistoryId, site: &mut Site) -> Option<Mistake> {
+    /// Restarts a standalone member with its member list.
+    fn rejoin(&self, server: usize, parent: HistoryId, site: &mut Site) -> Mistake {
         let has_written = has_more_than(server, parent, site);
         let text = if has_written { "with" } else { "without" };
         site.machines.note(
@@ -358,30 +410,18 @@ impl Mistake {
         );
         site.restart(server, 0);
         site.servers[server].is_standalone = false;
-        if !has_written {
-            site.servers[server].history = parent;
-        }
         if matches!(self.stage, Stage::Standalone { .. }) {
             let stage = Stage::Returned { server, parent };
-            return has_written.then(|| Mistake {
-                has_standalone_writes: true,
+            return Mistake {
+                has_standalone_writes: has_written,
                 ..Mistake::new(stage, vec![server], self.duration, site)
-            });
+            };
         }
-        let group = site.machines.group_of(server);
-        if !has_written && matches!(self.stage, Stage::Shrunk { draws_id: true, .. }) {
-            group.for_each(|member| site.restart(member, 0));
-            let stage = Stage::Returned { server, parent };
-            return Some(Mistake::new(stage, vec![server], self.duration, site));
-        }
-        let next = has_written.then(|| {
-            Mistake::new(
-                Stage::Regrown { server, parent },
-                group.clone().collect(),
-                self.duration,
-                site,
-            )
-        });
+        let (group, stage) = (
+            site.machines.group_of(server),
+            Stage::Regrown { server, parent },
+        );
+        let next = Mistake::new(stage, group.clone().collect(), self.duration, site);
         for other in group.filter(|other| *other != server) {
             // The others form a majority, so they can only know of the newer data if its server is
             // up first.
@@ -426,6 +466,20 @@ impl Mistake {
             )
         })
     }
+}
+
+fn refound_if_advised(server: usize, site: &mut Site) -> Result<(), Violation> {
+    if !site.servers[server].advises_refound() {
+        return Ok(());
+    }
+    Rule::WorkingAdvice.checked();
+    site.restart(server, 0);
+    let text = "runs refound, as the server advises".to_owned();
+    site.machines.note("operator", text);
+    let me = id(site.machines.position(server));
+    Wal::refound(site.machines.env.disk(server), me).map_err(|error| {
+        Rule::WorkingAdvice.violated_by(server, &format!("advises `refound`, which fails: {error}"))
+    })
 }
 
 /// Whether `other` has records that `server` lacked when it began to run standalone.

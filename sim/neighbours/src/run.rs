@@ -16,7 +16,7 @@ use sim_oracles::violation::Violation;
 use sim_oracles::void::{self, Void};
 use sim_script::fault::{CrashKind, Fault, Injection, Partition};
 use sim_script::options::{Options, Tracing};
-use sim_script::script::{Ask, Op, Script};
+use sim_script::script::{Op, Script};
 use sim_trace::notes::Notes;
 use sim_trace::story;
 use sim_trace::trace::{LaneId, ServerState, State};
@@ -131,16 +131,8 @@ impl Run {
     }
 
     fn submit(&mut self, op: &Op) {
-        let (clients, site) = (&mut self.clients, &mut self.site);
-        clients.playback.ops += 1;
-        let mistake = self.mistake.as_ref();
-        if op.ask == Ask::Close || mistake.is_none_or(|it| it.allows_writes(op.client)) {
-            clients.submit(op.client, &op.ask, Some(op), site);
-        } else {
-            let why = "the operator's mistake allowed no writes at the client's server";
-            clients.skip(&op.line, why, &mut site.machines);
-            clients.submit(op.client, &Ask::Close, None, site);
-        }
+        self.clients.playback.ops += 1;
+        (self.clients).submit(op.client, &op.ask, Some(op), &mut self.site);
     }
 
     /// Waits until the last mistake is corrected, and then until every server has acknowledged a
@@ -233,7 +225,8 @@ impl Run {
         self.site.machines.trace_input(machine, &event);
         let now = self.now();
         let Some(server) = self.site.servers.get_mut(machine) else {
-            return self.clients.handle(machine, event, &mut self.site);
+            let mistake = self.mistake.as_ref();
+            return self.clients.handle(machine, event, mistake, &mut self.site);
         };
         let (was_serving, was_leading) = (server.is_serving(), server.is_leading());
         if was_serving || event == Event::Start {
@@ -244,6 +237,9 @@ impl Run {
         })??;
         let is_serving = server.is_serving();
         self.trace_state(machine);
+        if let Some(mistake) = &mut self.mistake {
+            mistake.on_step(machine, &mut self.site)?;
+        }
         let size = self.site.machines.settings.servers;
         if is_serving && !was_serving {
             if let Some(mistake) = &mut self.mistake {
@@ -282,7 +278,10 @@ impl Run {
                 self.site.check_addresses(server)?;
             }
         }
-        let now = self.now();
+        let (now, is_calm) = (self.now(), self.is_calm());
+        if let Some(mistake) = &mut self.mistake {
+            mistake.watch(is_calm, &mut self.site)?;
+        }
         if let Some(mistake) = self
             .mistake
             .as_ref()
@@ -369,10 +368,10 @@ impl Run {
                 .is_none_or(|it| it.tolerates_faults(site));
             return (!is_tolerated).then_some("the operator's mistake allowed no other fault");
         }
-        if self.mistake.is_some() {
+        if self.mistake.as_ref().is_some_and(|it| !it.can_add(fault)) {
             return Some("an earlier mistake had not been corrected");
         }
-        if self.disturbed_until > self.now() && Mistake::may_lag(fault).is_none() {
+        if self.disturbed_until > self.now() && !Mistake::is_edit(fault) {
             return Some("a crash or a partition had not ended");
         }
         let is_possible = Mistake::is_possible(fault, self.is_calm(), &mut self.site);
@@ -428,7 +427,7 @@ impl Run {
                     }
                 }
             }
-            _ => self.mistake = Some(Mistake::make(fault, site)),
+            _ => self.mistake = Some(Mistake::make(fault, self.mistake.take(), site)),
         }
     }
 
@@ -539,6 +538,9 @@ fn counter(fault: &Fault, machines: &Machines) -> &'static str {
         Fault::CloneServer { .. } => "cloned server",
         Fault::CloneEnsemble { .. } => "cloned ensemble",
         Fault::Standalone { .. } | Fault::StandaloneEnsemble { .. } => "standalone member",
+        Fault::EditList { .. } => "edited member list",
+        Fault::Unmount { .. } => "replaced volume",
+        Fault::Refound { .. } => "refound with fewer voters",
         Fault::ShrinkTo { .. } | Fault::UpgradeAndShrinkTo { .. } => "shrunk to one server",
         Fault::RestoreVolumes { .. } => "restored volumes",
         Fault::StaleFiles { .. } => "stale dynamic files",

@@ -30,6 +30,8 @@ pub(crate) struct Server {
     pub(crate) file: Membership,
     /// Whether it is started without those members.
     pub(crate) is_standalone: bool,
+    /// The members that its latest process was started with.
+    pub(crate) started_with: Membership,
     /// The end of its log when its ensemble last shrank to it.
     pub(crate) standalone_after: Option<u64>,
     pub(crate) has_initialize_file: bool,
@@ -112,10 +114,52 @@ impl Server {
         own.is_some_and(|own| own.addresses[0].host == ip(self.machine).to_string())
     }
 
+    /// A line for a server that the ensemble does not have gets an address where nothing runs.
     pub(crate) fn correct_lines(&mut self, machines: &Machines) {
-        for (position, machine) in machines.group_of(self.machine).enumerate() {
-            self.edit_line(position, machine, machines);
+        let listed = Vec::from_iter(self.file.iter().map(|(id, _)| id));
+        for id in listed {
+            let position = usize::try_from(id.0 - 1).expect("few servers");
+            let machine = machines.group_of(self.machine).nth(position);
+            self.edit_line(position, machine.unwrap_or(machines.unused()), machines);
         }
+    }
+
+    /// The members of its next start; none if it is standalone.
+    pub(crate) fn configured_members(&self) -> Membership {
+        match self.is_standalone {
+            true => Membership::default(),
+            false => self.file.clone(),
+        }
+    }
+
+    /// Writes these members into the config file, at their right addresses.
+    pub(crate) fn set_members(&mut self, members: &Membership, machines: &Machines) {
+        self.is_standalone = members.is_empty();
+        if !self.is_standalone {
+            self.file = members.clone();
+            self.correct_lines(machines);
+        }
+    }
+
+    /// Whether it runs with the roles, weights and groups of `members`.
+    pub(crate) fn has_roles_of(&self, members: &Membership) -> bool {
+        let roles = |list: &Membership| {
+            Vec::from_iter(
+                list.iter()
+                    .map(|(id, it)| (id, it.role, it.weight, it.group)),
+            )
+        };
+        let known = self.replica.as_ref().map(Replica::known_members);
+        known.is_some_and(|(own, pending)| pending.is_none() && roles(own) == roles(members))
+    }
+
+    /// Whether its message offers `refound` as the way to go on without its former voters.
+    pub(crate) fn advises_refound(&self) -> bool {
+        let reason = self
+            .replica
+            .as_ref()
+            .and_then(|it| it.availability().reason);
+        reason.is_some_and(|it| it.message.contains("run `vivarium refound zoo.cfg`, which"))
     }
 
     /// Makes a leader write the correct member list into its log. One with a typo chooses the list
@@ -196,6 +240,7 @@ impl Server {
             PortRole::Client,
             (Ipv4Addr::UNSPECIFIED, 2181).into(),
         )];
+        self.started_with = self.configured_members();
         if !self.is_standalone {
             settings.members = self.file.clone();
             let own = &self

@@ -6,7 +6,7 @@ use crate::machines::{Machines, machine_at};
 use crate::server::Server;
 use sim_core::Fault;
 use sim_core::internal::{Micros, SimDisk};
-use sim_model::image::Image;
+use sim_model::image::{Image, VoterState};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_oracles::void::Void;
@@ -120,6 +120,12 @@ impl Site {
         let mut image = Image::default();
         image.refresh(self.machines.env.disk(server));
         image
+    }
+
+    /// Whether the server's disk shows that it has joined its ensemble, and may vote.
+    pub(crate) fn is_member(&mut self, server: usize) -> bool {
+        let promise = self.image(server).promise;
+        promise.is_some_and(|it| it.standing == VoterState::Member)
     }
 
     /// Whether the server's disk shows a write as committed that the history `other` cannot have.

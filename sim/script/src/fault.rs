@@ -12,7 +12,7 @@ pub use self::arguments::{
 };
 pub use self::in_progress::{InProgress, SessionStep};
 use self::syntax::{
-    AndCrash, Client, Lane, Number, Part, Server, ServerOrNothing, Syntax, Text, Time, Unedited,
+    AndCrash, Client, Groups, Lane, Number, Part, Server, ServerOrNothing, Syntax, Text, Time, Unedited,
 };
 use self::table::{fault_kinds, faults};
 use crate::names::{ConnName, Machine};
@@ -217,11 +217,15 @@ faults! {
         CloneServer = "clone" { server: Server, unedited: Unedited, "for" duration: Time }
         /// Runs a copy of a server's ensemble on the spare machines, with all lines corrected unless `unedited`.
         CloneEnsemble = "clone ensemble of" { server: Server, unedited: Unedited, "for" duration: Time }
-        /// Runs a member standalone, while the others go on.
+        /// Restarts a server with this member list, or with none if all roles are `absent`. Further edits may follow; all are undone together.
+        EditList = "edit list" { server: Server, groups: Groups, "to" roles: Vec<MemberRole>, "for" duration: Time, crash: AndCrash }
+        /// Runs a member standalone, with `refound` if it asks for that, while the others go on.
         Standalone = "standalone" { server: Server, "for" duration: Time }
-        /// Runs every member of a server's ensemble standalone. Their clients only open sessions.
+        /// Restarts every member of a server's ensemble without a member list.
         StandaloneEnsemble = "standalone ensemble of" { server: Server, "for" duration: Time }
-        /// Runs a member standalone while the others are stopped. They return with their old volumes.
+        /// Stops a member's peers, lists them as observers, and runs `refound` when it asks for that. They return with empty volumes.
+        Refound = "refound" { server: Server, "for" duration: Time }
+        /// Runs a member standalone, with `refound` if it asks for that, while the others are stopped. They return with their old volumes.
         ShrinkTo = "shrink to" { server: Server, "for" duration: Time }
         /// The same, on volumes without a history id, as an earlier release leaves them.
         UpgradeAndShrinkTo = "upgrade and shrink to" { server: Server, "for" duration: Time }

@@ -40,6 +40,12 @@ pub fn members_of(roles: &[MemberRole]) -> Membership {
     Membership::parse(&grouped_lines(roles, 1)).expect("the lines are well formed")
 }
 
+/// The same with quorum groups; `None` if such lines are malformed.
+pub fn members_in_groups(roles: &[MemberRole], groups: usize) -> Option<Membership> {
+    let is_small = groups > 0 && roles.len() <= u32::BITS as usize;
+    Membership::parse(&is_small.then(|| grouped_lines(roles, groups))?).ok()
+}
+
 /// The members in a server's first config file: none for a standalone server.
 pub fn members(settings: &Settings, server: usize) -> Membership {
     if settings.servers == 1 {

@@ -225,7 +225,8 @@ impl Links {
             return Need::OtherVoters;
         }
         let refusal = peers.refusal();
-        if self.observes() {
+        // A server without a member list observes nobody.
+        if self.observes() && !self.members.is_empty() {
             return refusal.unwrap_or(Need::Leader);
         }
         if !has_lost_vote

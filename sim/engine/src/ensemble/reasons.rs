@@ -135,7 +135,10 @@ impl Ensemble {
                 let has_copy = files.any(|(file, _)| file.name.starts_with("replaced-"));
                 (!has_copy, "it has set no files aside")
             }
-            Need::Migration => (env.settings.migration.is_none(), "it does not migrate"),
+            Need::Cutover => (self.oracles.has_cut_over(), "there was a cutover"),
+            Need::Migration | Need::OldEnsemble => {
+                (env.settings.migration.is_none(), "it does not migrate")
+            }
             _ if own.is_serving() && !own.is_read_only() && has_leader(own) => (true, "it serves"),
             Need::CatchUp { leader } => {
                 let is_gone = is_healed && peer(leader).is_none();
@@ -160,6 +163,19 @@ impl Ensemble {
             Need::Refounding { .. } => {
                 let is_quorum = is_quorum_of(intact.into_iter(), members);
                 (is_quorum, "a quorum has its data")
+            }
+            // These runs change the voters only by reconfiguration.
+            Need::FormerVoters { .. } if !env.settings.reconfigures => {
+                (true, "the voters have never changed")
+            }
+            Need::FormerVoters { servers } => {
+                let takes_part = |id: &ServerId| {
+                    let is_member = |it: &Replica| it.summary().standing == Standing::Member;
+                    let votes = members.voters().any(|(voter, _)| voter == *id);
+                    votes && agrees(id) && peer(id).is_some_and(is_member)
+                };
+                let is_false = is_healed && has_redialled && servers.iter().all(takes_part);
+                (is_false, "all of them run with its list")
             }
             Need::Identity { expected, .. } => {
                 let is_false = is_healed && has_redialled && agrees(expected);
@@ -215,6 +231,7 @@ fn counter(need: &Need) -> &'static str {
         Need::AllMembers => "reason: all-members",
         Need::Majority { .. } => "reason: quorum",
         Need::Refounding { .. } => "reason: refound",
+        Need::FormerVoters { .. } => "reason: former-voters",
         Need::Election => "reason: election",
         Need::Leader => "reason: leader",
         Need::Disk { .. } => "reason: disk",
@@ -228,6 +245,8 @@ fn counter(need: &Need) -> &'static str {
         Need::Memory { .. } => "reason: memory",
         Need::NotWhole { .. } => "reason: not-whole",
         Need::Migration => "reason: migration",
+        Need::OldEnsemble => "reason: old-ensemble",
+        Need::Cutover => "reason: cutover",
         Need::Snapshot | _ => "reason: other",
     }
 }

@@ -34,7 +34,7 @@ pub(super) fn loss_of(fault: &Fault) -> Loss {
         VolumeWithoutId { .. } | Misaddress { .. } | Unreachable { .. } | UnreachablePort { .. }
         | CloneServer { .. } | CloneEnsemble { .. } | Standalone { .. } | StandaloneEnsemble { .. }
         | ShrinkTo { .. } | UpgradeAndShrinkTo { .. } | Grow { .. } | RestoreVolumes { .. }
-        | StaleFiles { .. } => Loss::Conditional,
+        | StaleFiles { .. } | EditList { .. } | Refound { .. } => Loss::Conditional,
         Crash { .. } | CrashAtOutput { .. } | CrashAfterStart { .. } | CrashAtFile { .. }
         | CrashInRecovery { .. } | Pause { .. } | SlowCpu { .. } | JumpClock { .. }
         | FreezeClock { .. } | SetLimits { .. } | Partition { .. } | Clog { .. } | Delay { .. }

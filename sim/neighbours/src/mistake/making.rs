@@ -1,19 +1,29 @@
 //! Turns a fault of a script into the first stage of a mistake.
 
+use super::edits::list_for;
 use super::{Mistake, Stage, stale_files};
 use crate::site::{Site, Volume};
 use sim_core::internal::{Micros, Port};
 use sim_oracles::rule::Rule;
-use sim_script::fault::Fault;
+use sim_script::fault::{Crash, CrashKind, Fault, MemberRole};
+use sim_script::members::members_of;
 use wal::Wal;
+use zk_types::Membership;
 
 impl Mistake {
-    /// The server that need not be serving when the mistake is made.
-    pub(crate) fn may_lag(fault: &Fault) -> Option<usize> {
-        let Fault::StandaloneEnsemble { server, .. } = *fault else {
-            return None;
-        };
-        Some(server)
+    /// Whether the fault only edits member lists, which is safe in any state of an ensemble.
+    pub(crate) fn is_edit(fault: &Fault) -> bool {
+        matches!(
+            fault,
+            Fault::EditList { .. } | Fault::StandaloneEnsemble { .. }
+        )
+    }
+
+    /// Whether the fault can become a part of this mistake.
+    pub(crate) fn can_add(&self, fault: &Fault) -> bool {
+        self.stage == Stage::Edited
+            && Mistake::is_edit(fault)
+            && fault.servers().iter().all(|it| self.involved.contains(it))
     }
 
     /// Whether the fault leaves each ensemble a majority, and can be detected. `is_calm` means that
@@ -25,8 +35,8 @@ impl Mistake {
             .servers()
             .first()
             .is_none_or(|server| machines.members().contains(server));
-        let lagging = Mistake::may_lag(fault);
-        if voters < 3 || !is_member || site.first_not_serving(lagging.as_slice()).is_some() {
+        let is_healthy = Mistake::is_edit(fault) || site.first_not_serving(&[]).is_none();
+        if voters < 3 || !is_member || !is_healthy {
             return false;
         }
         #[expect(
@@ -63,6 +73,18 @@ impl Mistake {
             Fault::ShrinkTo { server, .. } | Fault::UpgradeAndShrinkTo { server, .. } => {
                 machines.position(server) < voters
             }
+            Fault::Refound { server, .. } => {
+                machines.position(server) < voters && !site.servers[server].has_versioned_members()
+            }
+            Fault::EditList {
+                server,
+                groups,
+                ref roles,
+                ..
+            } => list_for(server, roles, groups, site).is_some() && have_all_joined(server, site),
+            Fault::StandaloneEnsemble { server, .. } | Fault::Unmount { server, .. } => {
+                have_all_joined(server, site)
+            }
             Fault::Grow { count, .. } => count <= voters,
             // A copy from after an election has an epoch that the earlier ones cannot verify.
             Fault::RestoreVolumes { .. } => is_calm,
@@ -77,8 +99,43 @@ impl Mistake {
         clippy::wildcard_enum_match_arm,
         reason = "the other faults are no mistakes"
     )]
-    pub(crate) fn make(fault: &Fault, site: &mut Site) -> Mistake {
+    pub(crate) fn make(fault: &Fault, earlier: Option<Mistake>, site: &mut Site) -> Mistake {
         match *fault {
+            Fault::EditList {
+                server,
+                groups,
+                ref roles,
+                duration,
+                crash,
+            } => {
+                let mut mistake = earlier.unwrap_or_else(|| Mistake::begin_edits(server, site));
+                let list = list_for(server, roles, groups, site).expect("the edit is possible");
+                let downtime = crash.map_or(0, |crash| stop(server, crash, site));
+                mistake.edit((server, list), duration, downtime, site);
+                mistake
+            }
+            Fault::StandaloneEnsemble { server, duration } => {
+                let mut mistake = earlier.unwrap_or_else(|| Mistake::begin_edits(server, site));
+                for member in site.machines.group_of(server) {
+                    mistake.edit((member, Membership::default()), duration, 0, site);
+                }
+                mistake
+            }
+            Fault::Unmount {
+                server,
+                duration,
+                crash,
+                ..
+            } => Mistake::unmount(server, duration, stop(server, crash, site), site),
+            Fault::Refound { server, duration } => {
+                let group = site.machines.group_of(server);
+                let mut roles = vec![MemberRole::Observer; group.len()];
+                roles[site.machines.position(server)] = MemberRole::Voter(1);
+                group.for_each(|member| site.stop(member));
+                start_standalone(server, site);
+                site.servers[server].set_members(&members_of(&roles), &site.machines);
+                Mistake::new(Stage::Refounded { server }, vec![server], duration, site)
+            }
             Fault::SwapDisks {
                 server,
                 with,
@@ -165,19 +222,6 @@ impl Mistake {
                     site,
                 )
             }
-            Fault::StandaloneEnsemble { server, duration } => {
-                let parent = site.servers[server].history;
-                let group = site.machines.group_of(server);
-                for member in group.clone() {
-                    start_standalone(member, site);
-                }
-                Mistake::new(
-                    Stage::AllStandalone { parent },
-                    group.collect(),
-                    duration,
-                    site,
-                )
-            }
             Fault::ShrinkTo { server, duration } => shrink(server, false, duration, site),
             Fault::UpgradeAndShrinkTo { server, duration } => shrink(server, true, duration, site),
             Fault::RestoreVolumes {
@@ -207,6 +251,22 @@ impl Mistake {
             _ => unreachable!("`{fault}` cannot be played with neighbours"),
         }
     }
+}
+
+/// An empty disk with a list of its own is a new installation, which no system can tell.
+fn have_all_joined(server: usize, site: &mut Site) -> bool {
+    let mut group = site.machines.group_of(server);
+    group.all(|member| site.image(member).last() > 0)
+}
+
+/// Returns the downtime.
+fn stop(server: usize, crash: Crash, site: &mut Site) -> Micros {
+    if matches!(crash.kind, CrashKind::Power(_)) {
+        site.machines
+            .env
+            .inflict(sim_core::Fault::PowerLoss(server));
+    }
+    crash.restart_after.unwrap_or(0)
 }
 
 pub(super) fn swap_volumes(server: usize, with: usize, downtime: Micros, site: &mut Site) {
@@ -267,11 +327,7 @@ fn shrink(server: usize, draws_id: bool, duration: Micros, site: &mut Site) -> M
         }
     }
     start_standalone(server, site);
-    let stage = Stage::Shrunk {
-        draws_id,
-        server,
-        parent,
-    };
+    let stage = Stage::Shrunk { server, parent };
     Mistake::new(stage, vec![server], duration, site)
 }
 

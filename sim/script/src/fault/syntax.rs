@@ -134,6 +134,28 @@ impl Syntax for Unedited {
     }
 }
 
+/// The number of quorum groups, to which the voters are assigned in turn.
+pub struct Groups;
+
+impl Syntax for Groups {
+    type Value = usize;
+    const PLACEHOLDER: &'static str = "[groups N]";
+
+    fn read(words: &mut Words) -> Parsed<usize> {
+        match words.accept("groups") {
+            true => words.number("number"),
+            false => Ok(1),
+        }
+    }
+
+    fn print(groups: &usize) -> String {
+        match groups {
+            1 => String::new(),
+            _ => format!("groups {groups}"),
+        }
+    }
+}
+
 pub struct Client;
 
 impl Syntax for Client {

@@ -1,7 +1,7 @@
 //! Rejects the lines that a scenario can play only with a second ensemble, or only without one.
 
 use super::{ReadError, Scenario, What};
-use crate::fault::{Family, Fault, Partition};
+use crate::fault::{Family, Fault, Mount, Partition};
 use crate::script::Ask;
 use client_core::{ClientRequest, CreateMode};
 use std::collections::BTreeSet;
@@ -56,6 +56,10 @@ fn is_shared(fault: &Fault) -> bool {
         fault,
         Fault::Crash { .. }
             | Fault::SwapDisks { .. }
+            | Fault::Unmount {
+                mount: Mount::Both,
+                ..
+            }
             | Fault::RestateMembers
             | Fault::Partition {
                 partition: Partition::Isolate(_),

@@ -166,7 +166,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "every expiry of a session that was renewed in the same term";
         OneHolder E18 History "one holder"
             "a client loses its connection, or reaches its read timeout, before its session expires"
-            "every connection of every session that an ensemble expires, by the times at which its server sent; not in read-only mode or a migration, nor for the replies before a close that the client caused";
+            "every connection of every session that expires, by the times at which its server sent; after a late event, or on a standalone server, a running server must reset it in time; not in read-only mode or a migration, nor for the replies before a close that the client caused";
         DeadHolder E19 History "dead holder"
             "a silent session expires within 4/3 of its timeout and two ticks, however often the leader changes"
             "every idle moment; only time under a working leader counts, less a tick per election and half a tick per other interruption";
