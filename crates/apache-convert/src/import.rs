@@ -45,6 +45,9 @@ pub fn import(arguments: &ImportArguments, log: Log) -> Result<(), MoveError> {
     if last == Zxid::ZERO {
         return Err(MoveError::NoTransaction(files.directory));
     }
+    for parent in state.tree.high_sequences() {
+        log.warn(parent);
+    }
     let (nodes, sessions) = (state.tree.node_count(), state.sessions.len());
 
     let (data_dir, log_dir) = (arguments.to.as_path(), arguments.to_log_dir.as_deref());
