@@ -271,6 +271,14 @@ pub enum Output {
     /// Stop the server, and start it again: its files were not whole, and have changed. Follows an
     /// [`Input::DiskDone`]. Until then it writes nothing, and its notices ask for a restart.
     Restart,
+    /// Make the [`Output::ClientCut`] that follows a TCP reset, by setting `SO_LINGER` to zero.
+    ///
+    /// The client's packets may be getting lost. An orderly close would then wait behind bytes that
+    /// are never acknowledged, and a lock holder would not notice it before its session expires.
+    ClientResetOnClose {
+        /// The connection.
+        conn: ConnId,
+    },
 }
 
 /// Why a session was not evicted.

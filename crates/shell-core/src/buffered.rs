@@ -17,6 +17,10 @@ pub trait Socket: Read + Write {
     /// If the connection is broken.
     fn end_sending(&mut self) -> io::Result<()>;
 
+    /// Makes dropping the socket a TCP reset, by setting `SO_LINGER` to zero. Without this method,
+    /// a lock holder whose packets are lost may stay connected after its session has expired.
+    fn reset_on_close(&mut self) {}
+
     /// Whether bytes wait in a buffer of the socket's own, until [`Write::flush`].
     fn has_unsent(&self) -> bool {
         false
@@ -115,6 +119,10 @@ impl<S: Socket> Connection for BufferedSocket<S> {
 
     fn writable(&mut self) {
         self.send_buffer.writable();
+    }
+
+    fn reset_on_close(&mut self) {
+        self.socket.reset_on_close();
     }
 
     fn set_ready(&mut self, readiness: Readiness) -> bool {

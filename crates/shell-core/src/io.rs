@@ -105,6 +105,9 @@ pub trait Connection {
     /// Called when a full socket becomes writable again.
     fn writable(&mut self);
 
+    /// Makes dropping the connection a TCP reset; see [`crate::Socket::reset_on_close`].
+    fn reset_on_close(&mut self) {}
+
     /// Records a readiness event. Returns whether a blocked write can continue.
     fn set_ready(&mut self, _readiness: Readiness) -> bool {
         false

@@ -16,12 +16,14 @@ use shell_core::{
     AcceptFn, BufferedSocket, Clock, Closing, FileJob, Io, Listeners, Mailbox, Message,
     PeerKerberosHandler, Readiness, Running, ServerLoop, Socket, SocketId, Workers,
 };
+use socket2::SockRef;
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 use std::thread;
+use std::time::Duration;
 use wal_fs::DiskThreads;
 use zab_core::LinkId;
 use zk_types::{Instant, WallTime};
@@ -244,6 +246,11 @@ impl Write for SmolSocket {
 impl Socket for SmolSocket {
     fn end_sending(&mut self) -> io::Result<()> {
         self.stream.get_ref().shutdown(Shutdown::Write)
+    }
+
+    fn reset_on_close(&mut self) {
+        // This fails only if the connection has ended already.
+        let _ = SockRef::from(&self.stream).set_linger(Some(Duration::ZERO));
     }
 }
 

@@ -41,6 +41,8 @@ pub(crate) enum Command {
     Close(SocketId),
     /// Close the connection without waiting for buffered bytes to be sent.
     Abort(SocketId),
+    /// Make the close that follows a TCP reset.
+    ResetOnClose(SocketId),
     /// The loop is done with a batch.
     Reuse(Batch),
     Stop,
@@ -148,6 +150,10 @@ impl RemoteSocket {
 
     pub(crate) fn set_reading(&self, reading: Reading) {
         self.commands.add(Command::SetReading(self.id, reading));
+    }
+
+    pub(crate) fn reset_on_close(&self) {
+        self.commands.add(Command::ResetOnClose(self.id));
     }
 
     /// Has the thread send the buffered bytes and close the connection.

@@ -214,6 +214,13 @@ impl Connection for Socket {
         }
     }
 
+    fn reset_on_close(&mut self) {
+        match self {
+            Socket::Local(socket) => socket.reset_on_close(),
+            Socket::Remote(socket) => socket.reset_on_close(),
+        }
+    }
+
     fn set_ready(&mut self, readiness: Readiness) -> bool {
         match self {
             Socket::Local(socket) => socket.set_ready(readiness),

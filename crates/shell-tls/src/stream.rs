@@ -5,6 +5,7 @@ use socket2::SockRef;
 use std::io::{self, Read, Write};
 use std::net::Shutdown;
 use std::os::fd::AsFd;
+use std::time::Duration;
 use tls::Session;
 
 /// A socket, with its TLS session if it has one. It reads and writes plain text.
@@ -85,6 +86,11 @@ impl<S: Read + Write + AsFd> Socket for Stream<S> {
             session.close(&mut self.socket);
         }
         SockRef::from(&self.socket).shutdown(Shutdown::Write)
+    }
+
+    fn reset_on_close(&mut self) {
+        // This fails only if the connection has ended already.
+        let _ = SockRef::from(&self.socket).set_linger(Some(Duration::ZERO));
     }
 
     fn has_unsent(&self) -> bool {

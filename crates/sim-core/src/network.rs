@@ -244,6 +244,14 @@ impl Network {
         self.forget_if_over(conn);
     }
 
+    /// Discards the bytes in flight from one end, as before a reset.
+    pub fn discard_sent(&mut self, conn: ConnNumber, side: Side) {
+        self.release_path(conn, side);
+        if let Some(open) = self.conns[conn].as_mut() {
+            open.directions[side.index()].empty();
+        }
+    }
+
     /// What `sender` has yet to send to a closed end is discarded, and delays no later connection.
     fn release_path(&mut self, conn: ConnNumber, sender: Side) {
         if let Some(open) = &self.conns[conn]

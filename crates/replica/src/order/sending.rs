@@ -102,6 +102,7 @@ impl Order {
             if bytes.is_empty() {
                 continue;
             }
+            self.leasing.on_flushed(pipeline);
             count_frames(
                 &bytes,
                 &mut pipeline.answers,
@@ -169,7 +170,8 @@ impl Order {
 
     /// Removes a closed connection. Its session stays open.
     pub(crate) fn on_closed(&mut self, conn: ConnId) {
-        if let Some(pipeline) = self.pipelines.remove(conn) {
+        if let Some(mut pipeline) = self.pipelines.remove(conn) {
+            self.leasing.cancel_reset(&mut pipeline);
             self.counts.stale_requests += pipeline.queue.len() as u64;
             self.counts.stale_replies += pipeline.writes().count() as u64;
             self.forget_descendants(conn);

@@ -72,6 +72,59 @@ fn a_silent_client_gets_its_events_and_expires_on_time() {
     assert!(!is_live(&mut ensemble, &client));
 }
 
+/// A server, and a client of it that has been silent for `silence`, and has just got an event.
+fn client_with_event(servers: usize, silence: Duration) -> (Ensemble, usize, Client) {
+    let mut ensemble = Ensemble::start(servers, NO_SNAPSHOTS, 1);
+    let server = (ensemble.leader() + 1) % servers;
+    let mut client = connect(&mut ensemble, server);
+    ensemble.ask(server, &mut client, &get("/", true));
+    ensemble.advance(silence);
+    let mut writer = connect(&mut ensemble, server);
+    ensemble.ask(server, &mut writer, &set("/", b"", -1));
+    assert_eq!(ensemble.receive(server, &mut client).len(), 1);
+    (ensemble, server, client)
+}
+
+#[test]
+fn a_silent_client_that_got_a_late_event_is_reset_before_its_session_expires() {
+    for (servers, sends_half_a_ping) in [(3, false), (3, true), (1, false), (1, true)] {
+        let silence = TIMEOUT * 3 / 5;
+        let (mut ensemble, server, mut client) = client_with_event(servers, silence);
+        if sends_half_a_ping {
+            ensemble.send(server, client.conn, &client.encode(&Request::Ping)[..6]);
+        }
+        ensemble.advance(TIMEOUT - silence - MARGIN);
+        assert!(ensemble.is_open(server, client.conn));
+        while ensemble.is_open(server, client.conn) {
+            ensemble.advance(MARGIN);
+            assert!(is_live(&mut ensemble, &client), "{servers} servers");
+        }
+        assert!(ensemble.was_reset(server, client.conn));
+    }
+}
+
+#[test]
+fn a_client_that_pings_after_a_late_event_stays_connected() {
+    for servers in [3, 1] {
+        let (mut ensemble, server, mut client) = client_with_event(servers, TIMEOUT * 3 / 5);
+        for _ in 0..4 {
+            ensemble.advance(TIMEOUT / 3);
+            assert_eq!(ensemble.ask(server, &mut client, &Request::Ping).len(), 1);
+        }
+        assert!(ensemble.is_open(server, client.conn));
+    }
+}
+
+#[test]
+fn a_silent_client_without_a_late_event_is_closed_in_order() {
+    for servers in [3, 1] {
+        let (mut ensemble, server, client) = client_with_event(servers, TIMEOUT / 4);
+        ensemble.advance(TIMEOUT * 2);
+        assert!(!ensemble.is_open(server, client.conn));
+        assert!(!ensemble.was_reset(server, client.conn));
+    }
+}
+
 #[test]
 pub(crate) fn a_server_that_is_cut_off_just_before_a_ping_leaves_time_to_move() {
     let (mut ensemble, follower, client) = client_at_follower();

@@ -74,6 +74,7 @@ struct Server {
     starts: u8,
     sent: BTreeMap<ConnId, Vec<u8>>,
     open: BTreeSet<ConnId>,
+    reset: BTreeSet<ConnId>,
     notices: Vec<Notice>,
     restored: Option<Result<Zxid, RestoreError>>,
 }
@@ -191,6 +192,7 @@ impl Ensemble {
             starts: 0,
             sent: BTreeMap::new(),
             open: BTreeSet::new(),
+            reset: BTreeSet::new(),
             notices: Vec::new(),
             restored: None,
         });
@@ -280,6 +282,10 @@ impl Ensemble {
     /// How many links a server has accepted since its start.
     pub(crate) fn accepted_links(&self, index: usize) -> u64 {
         self.servers[index].accepted
+    }
+
+    pub(crate) fn was_reset(&self, index: usize, conn: ConnId) -> bool {
+        self.servers[index].reset.contains(&conn) && !self.is_open(index, conn)
     }
 
     pub(crate) fn is_running(&self, index: usize) -> bool {
@@ -631,6 +637,7 @@ impl Ensemble {
                 Output::ClientClose { conn } | Output::ClientCut { conn } => {
                     server.open.remove(&conn);
                 }
+                Output::ClientResetOnClose { conn } => _ = server.reset.insert(conn),
                 Output::Disk(task) => server.tasks.push_back(task),
                 Output::PeerDial { link, to, port, .. } => self.dial((index, link), to, port),
                 Output::PeerSend { link, bytes } => {

@@ -142,6 +142,11 @@ impl Worker {
                     let _ = socket.connection.flush();
                 }
             }
+            Command::ResetOnClose(id) => {
+                if let Some(socket) = self.sockets.get_mut(&id) {
+                    socket.connection.reset_on_close();
+                }
+            }
             Command::Reuse(mut batch) => {
                 batch.clear();
                 self.free_batches.push(batch);

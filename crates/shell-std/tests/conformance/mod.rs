@@ -25,6 +25,7 @@ macro_rules! plain_text {
         tests!($shell, plain_text:
             a_half_closed_client_gets_its_four_letter_word,
             silent_connections_do_not_delay_other_clients,
+            only_a_silent_client_that_got_a_late_event_is_reset,
             a_client_that_does_not_read_is_throttled_and_later_gets_every_reply,
             writes_survive_a_restart,
             a_stop_stores_that_the_last_write_is_committed,

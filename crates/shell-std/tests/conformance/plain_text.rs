@@ -2,9 +2,12 @@
 
 use super::shells::{Owner, Server, Shell};
 use crate::support::settings::standalone;
-use crate::support::{ReservedPort, connect_request, get_large, reserve_port, with_quorum_port};
+use crate::support::{
+    ReservedPort, connect_request, framed, get_large, reserve_port, with_quorum_port,
+};
 use replica::{FileUpdate, ReconfigRules};
 use shell_core::{PeerListen, ServerEvent, ServerSettings};
+use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
@@ -43,6 +46,33 @@ pub(super) async fn silent_connections_do_not_delay_other_clients(shell: Shell) 
     let client = connect(&server).await;
     create(&client, "/a", b"x").await;
     assert_eq!(client.get_data("/a").await.unwrap().data, b"x");
+    server.stop();
+}
+
+pub(super) async fn only_a_silent_client_that_got_a_late_event_is_reset(shell: Shell) {
+    let home = tempfile::tempdir().unwrap();
+    let server = shell.serve(standalone(home.path()));
+    let open = async |timeout_ms: i32, request: &[u8]| {
+        let mut handshake = connect_request();
+        handshake[16..20].copy_from_slice(&timeout_ms.to_be_bytes());
+        let mut socket = TcpStream::connect(server.address).await.unwrap();
+        socket
+            .write_all(&[&handshake, request].concat())
+            .await
+            .unwrap();
+        socket.read_exact(&mut [0; ACCEPT_BYTES]).await.unwrap();
+        socket
+    };
+    let client = connect(&server).await;
+    // `exists("/a")`, with a watch.
+    let watch = framed(&[[1, 3, 2].map(i32::to_be_bytes).as_flattened(), b"/a\x01"].concat());
+    let mut watcher = open(4_000, &watch).await;
+    // When this session expires, over a third of the watcher's timeout has passed.
+    let mut other = open(2_000, &[]).await;
+    assert_eq!(other.read(&mut [0]).await.unwrap(), 0);
+    create(&client, "/a", b"").await;
+    let error = watcher.read_to_end(&mut Vec::new()).await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::ConnectionReset);
     server.stop();
 }
 

@@ -108,6 +108,9 @@ impl Host {
             Output::ClientClose { conn } | Output::ClientCut { conn } => {
                 self.observe_traffic(*conn, Traffic::ClosedByServer, cx)?;
             }
+            Output::ClientResetOnClose { conn } => {
+                self.observe_traffic(*conn, Traffic::Reset, cx)?;
+            }
             Output::ClientReading {
                 conn,
                 reading: Reading::Paused,

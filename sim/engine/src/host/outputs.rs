@@ -101,6 +101,11 @@ impl Host {
                     cx.net.close(number, Side::Accepter);
                 }
             }
+            Output::ClientResetOnClose { conn } => {
+                if let Some(&number) = self.conns.get(&conn) {
+                    cx.net.discard_sent(number, Side::Accepter);
+                }
+            }
             Output::ClientReading { conn, reading } => {
                 if let Some(&number) = self.conns.get(&conn) {
                     let reading = reading == Reading::Resumed;

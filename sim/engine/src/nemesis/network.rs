@@ -21,6 +21,9 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
             let side = machines.filter(|_| draw.rng.percent(50)).collect();
             block(Partition::Between(side), draw)
         }
+        FaultKind::OneWay if draw.settings.lock_holders > 0 && draw.rng.percent(50) => {
+            return Some(mute_lock_holders(draw));
+        }
         FaultKind::OneWay => {
             let sender = draw.server();
             let [from, to] = [sender, draw.other_server(sender)].map(Machine::Server);
@@ -122,6 +125,21 @@ fn isolated_leader(server: usize, draw: &mut Draw<'_>) -> Vec<Fault> {
         });
     }
     faults
+}
+
+/// The lock holders' packets are lost until their sessions have expired. They still get their watch
+/// events.
+fn mute_lock_holders(draw: &mut Draw<'_>) -> Vec<Fault> {
+    let (shortest, longest) = draw.settings.session_timeout;
+    let duration = draw.log_uniform::<u64>(shortest, longest) + 2 * draw.settings.tick;
+    let mute = |server| Fault::Partition {
+        partition: Partition::OneWay {
+            from: Machine::Misbehaving,
+            to: Machine::Server(server),
+        },
+        duration,
+    };
+    (0..draw.settings.servers).map(mute).collect()
 }
 
 /// Several servers are isolated together, and return at different times.

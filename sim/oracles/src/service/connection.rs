@@ -38,6 +38,11 @@ pub(super) struct Connection {
     /// When the server answered a handshake or a renewal, or sent anything to a client that was
     /// pinging.
     pub sends: Vec<Micros>,
+    /// When it sent anything else, such as a watch event to a silent client.
+    pub late_sends: Vec<Micros>,
+    /// Before its last traffic: the server's last step after which no timer was due.
+    pub on_time_at: Micros,
+    pub is_reset: bool,
     pub closed: Option<Micros>,
     /// The client sent something other than valid frames. The rest of its input is ignored.
     pub other_input: Option<OtherInput>,
@@ -139,6 +144,9 @@ impl Connection {
             pending: VecDeque::new(),
             exchanges: Vec::new(),
             sends: Vec::new(),
+            late_sends: Vec::new(),
+            on_time_at: 0,
+            is_reset: false,
             closed: None,
             other_input: None,
             partial_frame_bytes: 0,
@@ -388,6 +396,8 @@ impl Connection {
         let answers_renewal = replies.iter().any(|it| it.request.renews_session());
         if is_grant || answers_renewal || self.is_pinging(now) {
             self.sends.push(now);
+        } else {
+            self.late_sends.push(now);
         }
         self.leader_losses.clear();
         self.is_over_byte_limit &= !self.pending.is_empty() || self.partial_frame_bytes > 0;
