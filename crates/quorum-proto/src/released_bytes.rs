@@ -186,7 +186,14 @@ fn a_handshake_with_its_checksums() {
     handshake.quorum_sum = QuorumSum::new(&members, true);
     let payload = "01 'VIVP' 000a 01 00 0000000000000001 0000000000000009 0000000000000002
         6fcfe8c4 00 0000000000000005 0000  07 01 00 05 'a:1:2' 01 373bd341 00  02 'id'  775f54d8 01";
-    check(port, PeerFrame::Handshake(handshake), payload);
+    let released = Handshake {
+        version: 10,
+        ..handshake.clone()
+    };
+    let read = PeerFrame::read(port, &parse(payload));
+    assert_eq!(read, Ok(PeerFrame::Handshake(released)));
+    let payload = payload.replace("000a", "000b") + " 00 00";
+    check(port, PeerFrame::Handshake(handshake), &payload);
 }
 
 /// The fields of a history are private to `zab-core`, so its debug output shows where each went.
@@ -197,7 +204,24 @@ fn histories() {
     let text = format!("{history:?}");
     assert!(text.contains(LABEL), "{text}");
     assert!(text.contains("epoch: e5, value: 6"), "{text}");
-    message("16 01 07020304  01 0506  00", Message::History { history });
+    let released = parse("02 16 01 07020304  01 0506  00");
+    let frame = PeerFrame::Message(Message::History { history });
+    assert_eq!(PeerFrame::read(PortKind::Quorum, &released), Ok(frame));
+
+    let fields = "01 07020304  01 0506  00  01 01 02 0801 0901  01 08 0a";
+    let history = postcard::from_bytes(&parse(fields)).unwrap();
+    let text = format!("{history:?}");
+    let [eight, nine] = [8, 9].map(ServerId);
+    let voters = format!("groups: [[({eight:?}, 1), ({nine:?}, 1)]]");
+    let readmission = format!("server: {eight:?}, witness: {:?}", Zxid(10));
+    assert!(
+        text.contains(&voters) && text.contains(&readmission),
+        "{text}"
+    );
+    let (history, mut wire) = (Message::History { history }, Vec::new());
+    PeerFrame::Message(history.clone()).encode_for(10, &mut wire);
+    assert_eq!(wire[4..wire.len() - 4], released);
+    message(&format!("16 {fields}"), history);
 
     let bytes = parse("01 07020304  01 0108 0109 0a  01 01 00 0b  01 0c 010d");
     let outline: Outline = postcard::from_bytes(&bytes).unwrap();

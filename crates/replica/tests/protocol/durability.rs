@@ -82,8 +82,8 @@ fn the_only_voter_of_an_ensemble_leaves_a_damaged_log_for_repair_too() {
         snapshot_txns: 1_000,
         window_bytes_max: 1 << 20,
     };
-    let damaged = |servers| {
-        let mut ensemble = Ensemble::start(servers, storage, 1);
+    let damaged = |voters, observers| {
+        let mut ensemble = Ensemble::start_with_observers(voters, observers, storage, 1);
         let mut client = connect(&mut ensemble, 0);
         for n in 0..50 {
             crate::reconfig::write(&mut ensemble, 0, &mut client, &format!("/n{n}"));
@@ -99,15 +99,15 @@ fn the_only_voter_of_an_ensemble_leaves_a_damaged_log_for_repair_too() {
     };
     let two_voters = "server.1=a:1:2\nserver.2=b:1:2";
     // The data of a standalone server has no copy, whatever its config file lists now.
-    for (servers, members) in [
-        (2, "server.1=a:1:2\nserver.2=b:1:2:observer"),
-        (1, two_voters),
+    for (observers, members) in [
+        (1, "server.1=a:1:2\nserver.2=b:1:2:observer"),
+        (0, two_voters),
     ] {
-        let refused = start(damaged(servers), members).err();
+        let refused = start(damaged(1, observers), members).err();
         let message = refused.expect("it is refused").to_string();
         assert!(message.contains("nothing was changed"), "{message}");
     }
-    let replica = start(damaged(2), two_voters).expect("server 2 may have a copy");
+    let replica = start(damaged(2, 0), two_voters).expect("server 2 may have a copy");
     assert_eq!(replica.summary().standing, Standing::Amnesiac);
 }
 

@@ -164,6 +164,31 @@ fn remove_id(disk: &mut MemoryDisk) {
     wal::Wal::remove_history(disk, identity).expect("this disk works");
 }
 
+/// Rewrites the history as 0.1.12 stored it: without voters, and with a standalone run, if there is
+/// one, that knows whether a client wrote.
+pub(crate) fn store_as_0_1_12(disk: &mut MemoryDisk, has_writes: bool) {
+    type Label = (u64, u8, u32, u32);
+    type Run = (Option<u64>, Option<u64>, u64);
+    type History = (Option<Label>, Vec<(u32, u32)>, Option<Run>);
+    let identity = wal::Wal::identity(disk).ok().flatten();
+    let identity = identity.expect("a server has run");
+    let bytes = wal::Wal::read_history(disk, identity).expect("this disk works");
+    let mut history: History = postcard::from_bytes(&bytes).expect("it has a history");
+    if let Some((_, first_write, _)) = &mut history.2 {
+        first_write.take_if(|_| !has_writes);
+    }
+    let bytes = postcard::to_allocvec(&history).expect("writing to a vector cannot fail");
+    wal::Wal::remove_history(disk, identity).expect("this disk works");
+    wal::Wal::create_history(disk, identity, &bytes).expect("this disk works");
+}
+
+/// As [`run_standalone`], for a member under 0.1.12.
+fn run_standalone_as_0_1_12(ensemble: &mut Ensemble, index: usize, paths: &[&str]) {
+    store_as_0_1_12(ensemble.disk(index), false);
+    run_standalone(ensemble, index, paths);
+    store_as_0_1_12(ensemble.disk(index), !paths.is_empty());
+}
+
 fn reports_conflict(ensemble: &mut Ensemble, index: usize) -> bool {
     ensemble.notices(index).iter().any(is_history_conflict)
 }
@@ -214,13 +239,14 @@ fn a_foreign_volume_without_an_id_wins_no_election() {
 }
 
 #[test]
-fn writes_survive_scaling_to_one_server_and_back() {
+fn data_of_0_1_12_is_scaled_to_one_server_and_back_with_its_writes() {
     let mut ensemble = Ensemble::start(3, STORAGE, 1);
     let id = ensemble
         .replica(0)
         .history_id()
         .expect("it has bootstrapped");
     (0..3).for_each(|index| ensemble.stop_server(index));
+    (0..3).for_each(|index| store_as_0_1_12(ensemble.disk(index), false));
     run_standalone(&mut ensemble, 0, &["/kept"]);
     (0..3).for_each(|index| ensemble.start_server(index));
     ensemble.wait_until_all_serve();
@@ -229,14 +255,14 @@ fn writes_survive_scaling_to_one_server_and_back() {
 }
 
 #[test]
-fn a_member_that_ran_standalone_rejoins_unless_it_had_writes() {
+fn a_member_that_ran_standalone_under_0_1_12_rejoins_unless_it_had_writes() {
     for paths in [&[][..], &["/kept", "/last"]] {
         let mut ensemble = Ensemble::start(3, STORAGE, 1);
         let mut client = connect(&mut ensemble, 1);
         write(&mut ensemble, 1, &mut client, "/before");
         ensemble.stop_server(0);
         write(&mut ensemble, 1, &mut client, "/after");
-        run_standalone(&mut ensemble, 0, paths);
+        run_standalone_as_0_1_12(&mut ensemble, 0, paths);
         ensemble.start_server(0);
         ensemble.advance(TICK * 40);
         assert_eq!(has_node(&mut ensemble, 0, "/after"), paths.is_empty());
@@ -272,27 +298,24 @@ fn stopped_with_a_lagging_member() -> Ensemble {
 }
 
 #[test]
-fn members_that_all_ran_standalone_continue_from_the_most_recent_log() {
-    for paths in [&[][..], &["/kept"]] {
-        let mut ensemble = stopped_with_a_lagging_member();
-        run_standalone(&mut ensemble, 0, paths);
-        // Restarts give the lagging member the latest epoch.
-        for index in [1, 2, 2, 2] {
-            run_standalone(&mut ensemble, index, &[]);
-        }
-        (0..3).for_each(|index| ensemble.start_server(index));
-        ensemble.wait_until_all_serve();
-        for path in paths.iter().chain(&["/last"]) {
-            assert!((0..3).all(|index| has_node(&mut ensemble, index, path)));
-        }
-    }
+fn a_standalone_run_of_0_1_12_keeps_the_writes_that_follow_an_upgrade() {
+    let mut ensemble = stopped_with_a_lagging_member();
+    run_standalone_as_0_1_12(&mut ensemble, 2, &[]);
+    run_standalone(&mut ensemble, 2, &["/kept"]);
+    (0..3).for_each(|index| ensemble.start_server(index));
+    ensemble.advance(TICK * 40);
+    assert!(reports_conflict(&mut ensemble, 2) && !has_node(&mut ensemble, 2, "/last"));
+    ensemble.stop_server(2);
+    ensemble.set_members(2, membership(&[], &[]));
+    ensemble.start_server(2);
+    assert!(has_node(&mut ensemble, 2, "/kept"));
 }
 
 #[test]
 fn no_member_gives_up_a_record_for_a_lagging_members_standalone_writes() {
     let mut ensemble = stopped_with_a_lagging_member();
     for (index, paths) in [&[][..], &[], &["/other"]].into_iter().enumerate() {
-        run_standalone(&mut ensemble, index, paths);
+        run_standalone_as_0_1_12(&mut ensemble, index, paths);
     }
     (0..3).for_each(|index| ensemble.start_server(index));
     assert_none_serves(&mut ensemble);
@@ -300,16 +323,13 @@ fn no_member_gives_up_a_record_for_a_lagging_members_standalone_writes() {
 }
 
 #[test]
-fn a_majority_that_ran_standalone_recovers_once_all_members_have() {
+pub(crate) fn a_majority_that_ran_standalone_under_0_1_12_keeps_its_logs() {
     let mut ensemble = stopped_with_a_lagging_member();
-    (0..2).for_each(|index| run_standalone(&mut ensemble, index, &[]));
+    (0..2).for_each(|index| run_standalone_as_0_1_12(&mut ensemble, index, &[]));
     (0..3).for_each(|index| ensemble.start_server(index));
     assert_none_serves(&mut ensemble);
-    for index in 0..3 {
-        ensemble.stop_server(index);
-        run_standalone(&mut ensemble, index, &[]);
+    for index in 0..2 {
+        assert_eq!(ensemble.replica(index).summary().standing, Standing::Fresh);
+        assert!(has_node(&mut ensemble, index, "/last"));
     }
-    (0..3).for_each(|index| ensemble.start_server(index));
-    ensemble.wait_until_all_serve();
-    assert!((0..3).all(|index| has_node(&mut ensemble, index, "/last")));
 }

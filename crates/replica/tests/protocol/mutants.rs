@@ -2,12 +2,16 @@
 //! reaches. Run it with `cargo xtask test -p replica --test protocol --only mutants`.
 
 use crate::{
-    ensemble, growing, holding, leases, memory, own_line, reserves, restored_volumes,
-    stale_members, turns, undo_window, watch_replay,
+    apache_checks, edited_lists, ensemble, growing, holding, leases, memory, own_line, reserves,
+    restored_volumes, stale_members, turns, undo_window, watch_replay,
 };
 use std::panic::catch_unwind;
 
 const KILLERS: &[(&str, fn())] = &[
+    (
+        "lagging-import-is-joined",
+        apache_checks::servers_that_are_ahead_of_the_import_do_not_join_it,
+    ),
     (
         "resumed-session-is-shortened",
         leases::a_server_that_never_catches_up_shortens_no_timeout,
@@ -126,23 +130,39 @@ const KILLERS: &[(&str, fn())] = &[
     ),
     (
         "reconfigurable-member-forks-alone",
-        own_line::a_member_that_ran_alone_rejoins,
+        own_line::a_member_of_0_1_12_that_ran_alone_logs_no_members,
     ),
     (
         "former-peers-join-a-standalone-run",
-        own_line::a_member_that_ran_alone_rejoins,
-    ),
-    (
-        "superseded-member-keeps-its-vote",
-        own_line::a_member_that_gave_up_its_log_has_no_vote_after_a_restart,
+        own_line::a_member_of_0_1_12_that_ran_alone_logs_no_members,
     ),
     (
         "standalone-run-yields-to-no-leader",
-        own_line::the_advice_after_a_majority_ran_alone_keeps_the_newest_write,
+        growing::a_majority_that_ran_standalone_under_0_1_12_keeps_its_logs,
     ),
     (
         "nonce-checked-only-in-the-handshake",
         own_line::a_member_with_writes_of_its_own_keeps_them_if_it_returns_during_an_election,
+    ),
+    (
+        "edited-list-trusted",
+        edited_lists::five_servers_become_three_once_all_three_have_the_list,
+    ),
+    (
+        "either-half-succeeds",
+        edited_lists::two_servers_become_one_only_on_the_lower_id,
+    ),
+    (
+        "member-without-its-list-serves",
+        edited_lists::a_member_without_its_list_waits_and_changes_nothing,
+    ),
+    (
+        "refound-keeps-the-voters",
+        edited_lists::refound_goes_on_without_the_former_voters,
+    ),
+    (
+        "replaced-disk-votes",
+        edited_lists::a_replaced_disk_has_no_vote_when_it_comes_back,
     ),
     (
         "standalone-run-outlasts-growth",

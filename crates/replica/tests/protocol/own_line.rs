@@ -1,6 +1,7 @@
 //! Servers with `reconfigEnabled` whose config file has only their own line: by mistake, or in
 //! order to grow.
 
+use crate::growing::store_as_0_1_12;
 use crate::reconfig::{add_voter, write};
 use crate::stale_members::membership;
 use crate::support::*;
@@ -119,12 +120,15 @@ fn assert_all_vote_and_have(ensemble: &mut Ensemble, path: &str) {
 }
 
 #[test]
-pub(crate) fn a_member_that_ran_alone_rejoins() {
-    for odd in 0..3 {
+pub(crate) fn a_member_of_0_1_12_that_ran_alone_logs_no_members() {
+    for odd in 1..3 {
         let mut ensemble = stopped();
+        store_as_0_1_12(ensemble.disk(odd), false);
         start_alone(&mut ensemble, odd);
-        // The first of these finds no leader but the odd server.
-        for index in [(odd + 1) % 3, (odd + 2) % 3, odd] {
+        assert!(ensemble.replica(odd).is_serving());
+        // It finds no leader but the odd server.
+        start_as_member(&mut ensemble, 3 - odd);
+        for index in [odd, 0] {
             start_as_member(&mut ensemble, index);
         }
         assert_all_vote_and_have(&mut ensemble, "/last");
@@ -132,50 +136,28 @@ pub(crate) fn a_member_that_ran_alone_rejoins() {
 }
 
 #[test]
-fn writes_of_a_member_that_ran_alone_are_adopted_if_the_others_had_none() {
-    let mut ensemble = stopped();
-    start_alone(&mut ensemble, 2);
-    let mut client = connect(&mut ensemble, 2);
-    write(&mut ensemble, 2, &mut client, "/alone");
-    for index in [2, 1, 0] {
-        start_as_member(&mut ensemble, index);
-    }
-    assert_all_vote_and_have(&mut ensemble, "/alone");
-}
-
-#[test]
-fn members_that_all_ran_alone_are_corrected_one_by_one() {
+fn members_that_all_lost_their_lists_wait_and_are_corrected_one_by_one() {
     let mut ensemble = stopped();
     (0..3).for_each(|index| start_alone(&mut ensemble, index));
-    (0..3).for_each(|index| start_as_member(&mut ensemble, index));
-    assert_all_vote_and_have(&mut ensemble, "/last");
-}
-
-#[test]
-pub(crate) fn a_member_that_gave_up_its_log_has_no_vote_after_a_restart() {
-    let mut ensemble = stopped();
-    (1..3).for_each(|index| start_alone(&mut ensemble, index));
-    (1..3).for_each(|index| ensemble.stop_server(index));
-    (1..3).for_each(|index| start_as_member(&mut ensemble, index));
-    (1..3).for_each(|index| ensemble.stop_server(index));
-    (0..2).for_each(|index| start_as_member(&mut ensemble, index));
     assert!(!ensemble.replicas().any(replica::Replica::is_serving));
+    (0..3).for_each(|index| start_as_member(&mut ensemble, index));
+    assert_all_vote_and_have(&mut ensemble, "/last");
 }
 
 #[test]
-pub(crate) fn the_advice_after_a_majority_ran_alone_keeps_the_newest_write() {
-    let mut ensemble = stopped();
-    (1..3).for_each(|index| start_alone(&mut ensemble, index));
-    (0..3).for_each(|index| start_as_member(&mut ensemble, index));
-    for replica in ensemble.replicas() {
-        let servers = vec![ServerId(1)];
-        let need = replica.waiting().map(|it| it.need);
-        assert_eq!(need, Some(Need::StandaloneRun { servers }));
-    }
-    (0..3).for_each(|index| ensemble.stop_server(index));
-    start_alone(&mut ensemble, 0);
-    (0..3).for_each(|index| start_as_member(&mut ensemble, index));
-    assert_all_vote_and_have(&mut ensemble, "/last");
+fn a_member_without_its_list_waits_for_the_voters_in_its_log() {
+    let mut ensemble = Ensemble::start_growing(2, 3, NO_SNAPSHOTS, 1);
+    ensemble.start_server(2);
+    ensemble.advance(TICK * 10);
+    let mut client = connect(&mut ensemble, 0);
+    add_voter(&mut ensemble, 2, &mut client);
+    ensemble.advance(TICK * 4);
+    // The history still names the two voters with which the epoch began.
+    (1..3).for_each(|index| ensemble.stop_server(index));
+    start_with(&mut ensemble, 0, &[]);
+    let need = ensemble.replica(0).waiting().map(|it| it.need);
+    let servers = vec![ServerId(2), ServerId(3)];
+    assert_eq!(need, Some(Need::FormerVoters { servers }));
 }
 
 /// It connects too late to win the election, and before the leader has an epoch to compare.
@@ -185,6 +167,7 @@ pub(crate) fn a_member_with_writes_of_its_own_keeps_them_if_it_returns_during_an
     let mut client = connect(&mut ensemble, 2);
     write(&mut ensemble, 2, &mut client, "/last");
     (0..3).for_each(|index| ensemble.stop_server(index));
+    store_as_0_1_12(ensemble.disk(2), false);
     // With an old session, the write is the run's only record, so nothing stores its commit.
     ensemble.set_members(2, membership(&[], &[]));
     ensemble.start_server(2);

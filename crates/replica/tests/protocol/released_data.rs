@@ -20,9 +20,24 @@ const FILES: [(&str, usize); 9] = [
     ("snapshot.000000010000004c-befdd8d58f03c2c9", 3_411),
 ];
 
+/// Server 1 of three, which version 0.1.12 stopped after one write.
+const MEMBER_FILES: [(&str, usize); 7] = [
+    ("history", 8_192),
+    ("identity", 8_192),
+    ("log-identity", 8_192),
+    ("log.0000000000000001", 4_096),
+    ("log.0000000000000002", 16_384),
+    ("manifest", 8_192),
+    ("promise", 8_192),
+];
+
 pub(crate) fn released() -> MemoryDisk {
-    let kept = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data-0.1.0");
-    let file = |(name, length): (&str, usize)| {
+    disk_of("tests/data-0.1.0", &FILES)
+}
+
+fn disk_of(folder: &str, files: &[(&str, usize)]) -> MemoryDisk {
+    let kept = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
+    let file = |&(name, length): &(&str, usize)| {
         let is_data = name == "log-identity" || name.starts_with("snapshot.");
         let mut bytes = fs::read(kept.join(name)).expect("it is in the repository");
         bytes.resize(length, 0);
@@ -34,7 +49,7 @@ pub(crate) fn released() -> MemoryDisk {
         let name = name.to_owned();
         (File { directory, name }, bytes)
     };
-    FILES.into_iter().map(file).collect()
+    files.iter().map(file).collect()
 }
 
 #[test]
@@ -61,4 +76,17 @@ fn a_0_1_0_directory_opens_and_accepts_writes() {
     let digest = server.replica.tree().digest();
     let server = server.restart(config());
     assert_eq!(server.replica.tree().digest(), digest);
+}
+
+#[test]
+fn a_0_1_12_member_opens_and_believes_its_list() {
+    let mut server = Standalone::start_on(disk_of("tests/data-0.1.12", &MEMBER_FILES), config());
+    assert_eq!(server.replica.findings(), []);
+    assert!(server.replica.history_id().is_some());
+    let mut client = server.connect();
+    let received = server.ask(&mut client, &get("/kept", false));
+    let Response::Data { data, .. } = received[0].response() else {
+        panic!("a node's data")
+    };
+    assert_eq!(data.as_deref(), Some(&b"value"[..]));
 }

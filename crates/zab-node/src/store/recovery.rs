@@ -2,9 +2,8 @@
 
 use super::start::{Files, Listed, Logged, Run, Start, Voted, decide};
 use super::{Loader, history};
-use alloc::collections::BTreeSet;
 use wal::{Evidence, Opening, Refused, SnapshotSink};
-use zab_core::{ConfigRecord, History};
+use zab_core::{ConfigRecord, History, QuorumRule};
 use zk_types::{Membership, Promise, Record, RecordBody, ServerId, SnapshotMeta, mutant};
 
 /// A loader that also tells recovery what to do with the files.
@@ -16,8 +15,8 @@ pub(super) struct Deciding<'l> {
     pub(super) start: Start,
     /// See [`super::Store::former_members`].
     pub(super) former_members: Option<Membership>,
-    /// The other voters that the log names, if the server lists none and must wait for them.
-    pub(super) unlisted_voters: BTreeSet<ServerId>,
+    /// The committed and the newest members in the log, if the server lists none and needs them.
+    pub(super) unlisted_rules: Option<(Option<QuorumRule>, QuorumRule)>,
 }
 
 impl SnapshotSink for Deciding<'_> {
@@ -41,7 +40,9 @@ impl SnapshotSink for Deciding<'_> {
         let files = self.files(evidence);
         self.start = decide(files, self.listed);
         if self.listed == Listed::Nobody && files.voted == Voted::WithOthers {
-            self.unlisted_voters = self.other_logged_voters(evidence.records);
+            let lists = self.logged_lists(evidence.records);
+            let [committed, newest] = lists.map(|it| it.as_ref().map(QuorumRule::from));
+            self.unlisted_rules = newest.map(|newest| (committed, newest));
         }
         Some(if self.start == Start::Refused {
             Opening::Refused
@@ -83,10 +84,11 @@ impl Deciding<'_> {
         if has_left || evidence.promise.is_some_and(is_refounded) {
             return Voted::Unknown;
         }
-        let records = evidence.records;
-        if !self.other_logged_voters(records).is_empty() {
+        let lists = self.logged_lists(evidence.records);
+        let mut logged_voters = lists.iter().flatten().flat_map(Membership::voters);
+        if logged_voters.any(|(id, _)| id != self.me) {
             Voted::WithOthers
-        } else if self.committed_members(records).is_some() {
+        } else if lists[0].is_some() {
             Voted::Unknown
         } else if history.voters().any(|id| id != self.me) {
             Voted::WithOthers
@@ -97,11 +99,9 @@ impl Deciding<'_> {
         }
     }
 
-    /// Of the members in force, and of those that are proposed.
-    fn other_logged_voters(&self, log: &[Record]) -> BTreeSet<ServerId> {
-        let lists = [self.committed_members(log), self.newest_members(log.iter())];
-        let voters = lists.iter().flatten().flat_map(Membership::voters);
-        (voters.map(|(id, _)| id).filter(|id| *id != self.me)).collect()
+    /// The members in force, and the newest ones, which may only be proposed.
+    fn logged_lists(&self, log: &[Record]) -> [Option<Membership>; 2] {
+        [self.committed_members(log), self.newest_members(log.iter())]
     }
 
     fn committed_members(&self, log: &[Record]) -> Option<Membership> {

@@ -149,7 +149,9 @@ pub(super) fn decide(files: Files, listed: Listed) -> Start {
     let asks = listed == Listed::Nobody || listed == Listed::Itself && is_unlogged;
     if asks && !is_member {
         Start::Standalone { ran_standalone }
-    } else if voted == Voted::Alone && listed == Listed::OtherVoters {
+    } else if voted == Voted::Alone && listed == Listed::OtherVoters && is_unlogged {
+        // A fresh server whose log names other members than its list loses its vote when it meets a
+        // member. That member could then lead without this server's writes.
         Start::Growing
     } else if was_standalone || has_run {
         Start::AfterStandalone { ran_standalone }

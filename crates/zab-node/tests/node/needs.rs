@@ -200,7 +200,16 @@ const CASES: [Case; 16] = [
 #[test]
 fn a_node_says_what_it_waits_for() {
     // A vote has its own test, and only a ZooKeeper server has the others.
-    let mut covered = BTreeSet::from(["vote", "standalone", "membership", "memory", "migration"]);
+    let mut covered = BTreeSet::from([
+        "vote",
+        "former-voters",
+        "membership",
+        "memory",
+        "migration",
+        "old-ensemble",
+        "cutover",
+        "import",
+    ]);
     let mut wrong = Vec::new();
     for (cause, id, need, text) in CASES {
         let mut network = cause();

@@ -129,7 +129,8 @@ fn a_member_that_lost_a_file_gets_no_vote_by_losing_its_list() {
 #[test]
 fn only_a_former_sole_voter_is_fresh_again_for_a_longer_list() {
     for_every_input(|files, listed, start| {
-        let grows = (files.voted, listed) == (Voted::Alone, Listed::OtherVoters);
+        let grows = (files.voted, listed) == (Voted::Alone, Listed::OtherVoters)
+            && files.logged == Logged::Nobody;
         (start == Start::Growing) == (grows && has_vote(start))
     });
 }
