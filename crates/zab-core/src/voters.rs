@@ -38,10 +38,26 @@ impl Voters {
     ///
     /// Each half of an even number of voters does intersect every quorum, and each could get a list
     /// of its own. So only the half with the lowest id suffices, unless the other half is present.
-    pub(crate) fn are_succeeded_by(&self, members: ServerSet, lost: ServerSet) -> bool {
+    ///
+    /// Half of the groups suffice, so that either of two data centres can go on alone. They need a
+    /// list of their own for that: `listed`, the servers that have a vote now, must leave the other
+    /// groups out.
+    pub(crate) fn are_succeeded_by(
+        &self,
+        members: ServerSet,
+        lost: ServerSet,
+        listed: ServerSet,
+    ) -> bool {
         mutant!("edited-list-trusted", return true);
         let is_present = |id| members.contains(id) || lost.contains(id);
         let any_half_suffices = self.servers().all(is_present);
+        mutant!(
+            "lost-quorum-outvoted",
+            if any_half_suffices {
+                return true;
+            }
+        );
+        mutant!("absent-voters-ignored", any_half_suffices = true);
         mutant!("either-half-succeeds", any_half_suffices = true);
         let is_carried = |group: &&Vec<(ServerId, u32)>| {
             let weight = |(_, weight): &(ServerId, u32)| u64::from(*weight);
@@ -51,8 +67,24 @@ impl Voters {
             let has_lowest = group.first().is_some_and(|(id, _)| members.contains(*id));
             2 * held > total || 2 * held == total && (has_lowest || any_half_suffices)
         };
-        // Half of the groups suffice, so that either of two data centres can go on alone.
-        2 * self.groups.iter().filter(is_carried).count() >= self.groups.len()
+        let has_own_list = || {
+            mutant!("half-of-the-groups-succeeds", return true);
+            let mut others = self.groups.iter().filter(|it| !is_carried(it)).flatten();
+            !others.any(|(id, _)| listed.contains(*id))
+        };
+        let (carried, all) = (
+            self.groups.iter().filter(is_carried).count(),
+            self.groups.len(),
+        );
+        2 * carried > all || 2 * carried == all && (any_half_suffices || has_own_list())
+    }
+
+    /// Whether the voters that are not among `members` could begin an epoch with some other list.
+    /// They cannot if all of them are `lost`.
+    pub(crate) fn can_do_without(&self, members: ServerSet, lost: ServerSet) -> bool {
+        let others = || self.servers().filter(|id| !members.contains(*id));
+        !others().all(|id| lost.contains(id))
+            && self.are_succeeded_by(others().collect(), ServerSet::EMPTY, ServerSet::EMPTY)
     }
 
     /// An upper bound of the serialised size, with variable-length integers.
@@ -86,7 +118,7 @@ mod tests {
         let servers = |bits: u64| (1..=size).filter(move |id| bits >> (id - 1) & 1 == 1);
         let subsets = (0..1 << size).map(|bits| servers(bits).map(ServerId).collect());
         let voters = rule.lists().remove(0);
-        let succeed = |it: &ServerSet| voters.are_succeeded_by(*it, ServerSet::EMPTY);
+        let succeed = |it: &ServerSet| voters.are_succeeded_by(*it, ServerSet::EMPTY, *it);
         subsets.filter(succeed).collect()
     }
 
@@ -110,10 +142,11 @@ mod tests {
     #[test]
     fn a_half_needs_the_lowest_id_or_the_presence_of_the_other_half() {
         let four = Voters::majority(set(&[1, 2, 3, 4]).iter());
-        assert!(four.are_succeeded_by(set(&[1, 4]), set(&[])));
-        assert!(!four.are_succeeded_by(set(&[2, 3]), set(&[1])));
-        assert!(four.are_succeeded_by(set(&[2, 3]), set(&[1, 4])));
-        assert!(!four.are_succeeded_by(set(&[1]), set(&[2, 3, 4])));
+        let succeed = |members, lost| four.are_succeeded_by(set(members), set(lost), set(members));
+        assert!(succeed(&[1, 4], &[]));
+        assert!(!succeed(&[2, 3], &[1]));
+        assert!(succeed(&[2, 3], &[1, 4]));
+        assert!(!succeed(&[1], &[2, 3, 4]));
     }
 
     #[test]
@@ -121,5 +154,36 @@ mod tests {
         let all = successors(&rule(6, "group.1=1:2:3\ngroup.2=4:5:6"));
         assert!(all.contains(&set(&[2, 3])) && all.contains(&set(&[5, 6])));
         assert!(!all.contains(&set(&[1, 4])));
+    }
+
+    /// Otherwise 2 and 3 could go on with a list of their own, and the others with one that has
+    /// merely lost its `group` lines.
+    #[test]
+    fn half_of_the_groups_succeed_only_with_a_list_of_their_own() {
+        let two = rule(6, "group.1=1:2:3\ngroup.2=4:5:6").lists().remove(0);
+        let succeed = |members, listed| two.are_succeeded_by(set(members), set(&[]), set(listed));
+        assert!(succeed(&[4, 5, 7], &[4, 5, 6, 7]));
+        assert!(!succeed(&[1, 4, 5, 6], &[1, 2, 3, 4, 5, 6]));
+        assert!(succeed(&[1, 2, 5, 6], &[1, 2, 3, 4, 5, 6]));
+    }
+
+    #[cfg(mutants)]
+    #[test]
+    fn the_mutant_that_accepts_half_of_the_groups_with_any_list_is_killed() {
+        crate::tests::assert_killed(
+            "half-of-the-groups-succeeds",
+            half_of_the_groups_succeed_only_with_a_list_of_their_own,
+        );
+    }
+
+    #[test]
+    fn the_others_can_do_without_the_half_that_lacks_the_lowest_id_or_without_one_data_centre() {
+        let four = Voters::majority(set(&[1, 2, 3, 4]).iter());
+        assert!(!four.can_do_without(set(&[1, 4]), set(&[2])));
+        assert!(four.can_do_without(set(&[3, 4]), set(&[1])));
+        assert!(!four.can_do_without(set(&[3, 4]), set(&[1, 2])));
+        let two = rule(6, "group.1=1:2:3\ngroup.2=4:5:6").lists().remove(0);
+        assert!(two.can_do_without(set(&[1, 2, 3, 6]), set(&[4])));
+        assert!(!two.can_do_without(set(&[1, 2, 5, 6]), set(&[4])));
     }
 }

@@ -2,7 +2,7 @@
 //! still arrive.
 
 use super::*;
-use crate::quorum::Majority;
+use crate::quorum::QuorumRule;
 use PeerState::{Following, Leading, Looking};
 use std::vec::Vec;
 use zk_types::{Epoch, Zxid};
@@ -40,7 +40,13 @@ impl Election {
 }
 
 fn verdict(election: &Election, count: u64) -> Verdict {
-    election.verdict(&Majority::new(voters(count)), ServerSet::EMPTY)
+    verdict_without(election, count, ServerSet::EMPTY)
+}
+
+fn verdict_without(election: &Election, count: u64, unreachable: ServerSet) -> Verdict {
+    let rule = &QuorumRule::majority(voters(count).iter());
+    let (lost, former) = (ServerSet::EMPTY, &[]);
+    election.verdict(&Electorate { rule, lost, former }, unreachable)
 }
 
 /// The example of `zab.md` §6: a longer log of an older epoch must lose.
@@ -107,7 +113,7 @@ fn a_quorum_waits_for_other_voters_unless_they_are_unreachable() {
     assert_eq!(verdict(&server, 3), Verdict::Leaning(best));
     let crashed = [ServerId(1)].into_iter().collect();
     assert!(matches!(
-        server.verdict(&Majority::new(voters(3)), crashed),
+        verdict_without(&server, 3, crashed),
         Verdict::Decided { vote, .. } if vote == best
     ));
 }

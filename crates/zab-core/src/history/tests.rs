@@ -226,11 +226,90 @@ fn the_nonces_of_a_leaders_history_must_ascend() {
     }
 }
 
+/// As 0.1.12 stored it: id 7 since epoch 1, the nonce 11, and no standalone run.
+pub(crate) const OF_0_1_12: [u8; 9] = [1, 7, 2, 1, 1, 1, 1, 11, 0];
+
 #[test]
-fn a_standalone_run_has_writes_from_the_first_one_on() {
-    let mut history = History::default();
-    history.begin_standalone(None, Zxid(1));
-    assert!(!history.has_standalone_writes());
-    history.standalone.as_mut().unwrap().first_write = Some(Zxid(2));
-    assert!(history.has_standalone_writes());
+fn a_history_of_0_1_12_is_read_whole_and_names_no_voters() {
+    let mut expected = History {
+        label: label(7, Agreement::Unanimous, 1),
+        nonces: vec![Nonce {
+            epoch: Epoch(1),
+            value: 11,
+        }],
+        ..History::default()
+    };
+    assert_eq!(postcard::from_bytes(&OF_0_1_12), Ok(expected.clone()));
+
+    // The run of server 3 after the record (1,5), without and with the write (2,1).
+    let (after, write) = (
+        [0x85, 0x80, 0x80, 0x80, 0x10],
+        [1, 0x81, 0x80, 0x80, 0x80, 0x20],
+    );
+    for (bytes, first_write) in [(&[0][..], None), (&write, Some(Zxid::new(Epoch(2), 1)))] {
+        expected.standalone = Some(StandaloneRun {
+            member: Some(ServerId(3)),
+            first_write,
+            after: Zxid::new(Epoch(1), 5),
+        });
+        let bytes = [&OF_0_1_12[..8], &[1, 1, 3], bytes, &after].concat();
+        assert_eq!(postcard::from_bytes(&bytes), Ok(expected.clone()));
+        assert_eq!(expected.is_replaceable(), first_write.is_none());
+    }
+}
+
+#[test]
+fn a_new_standalone_run_counts_as_having_writes_even_if_it_continues_one_without() {
+    let without_writes = StandaloneRun {
+        member: None,
+        first_write: None,
+        after: Zxid(1),
+    };
+    for standalone in [None, Some(without_writes)] {
+        let mut history = History {
+            standalone,
+            ..History::default()
+        };
+        history.begin_standalone(None, Zxid(2));
+        assert!(history.has_standalone_writes() && !history.is_replaceable());
+    }
+}
+
+#[test]
+fn the_largest_history_fits_into_4_000_bytes() {
+    let nonce = |age| Nonce {
+        epoch: Epoch(u32::MAX - u32::try_from(age).unwrap()),
+        value: u32::MAX,
+    };
+    let mut history = History {
+        label: label(u64::MAX, Agreement::Unanimous, u32::MAX),
+        nonces: (0..zk_types::Sizes::SHIPPED.kept_epochs)
+            .rev()
+            .map(nonce)
+            .collect(),
+        ..History::default()
+    };
+    for server in (u64::MAX - 100..=u64::MAX).map(ServerId) {
+        let witness = Zxid(u64::MAX);
+        history.note_readmission(Readmission { server, witness });
+    }
+    // A single group wastes the fewest of the bytes that are allowed.
+    let lists = |count| vec![Voters::majority((0..count).map(|_| ServerId(1)))];
+    let count = (1..)
+        .take_while(|count| voters_fit(&lists(*count)))
+        .last()
+        .unwrap();
+    history.voters = lists(count + 1);
+    assert!(!history.is_well_formed());
+    history.voters = lists(count);
+    assert!(history.is_well_formed());
+    history.begin_standalone(Some(ServerId(u64::MAX)), Zxid(u64::MAX));
+    let mut buffer = [0; 4_000];
+    let bytes = postcard::to_slice(&history, &mut buffer).expect("it fits");
+    assert_eq!(postcard::from_bytes(bytes), Ok(history));
+
+    let large = (u64::MAX - 8..=u64::MAX).map(ServerId);
+    assert!(voters_fit(&[Voters::majority(
+        (0..=255).map(ServerId).chain(large)
+    )]));
 }

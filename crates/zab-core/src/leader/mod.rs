@@ -52,8 +52,6 @@ pub(crate) struct Leader {
     accepted_epochs: BTreeMap<ServerId, Epoch>,
     /// Servers that promised the epoch to this leader. A promise outlives the link.
     promised: ServerSet,
-    /// Those of them that still have the link on which they promised, and so also their disk.
-    linked: ServerSet,
     /// The voters that had reported a loss of data when the epoch was chosen.
     lost: ServerSet,
     /// The prevailing history id among the learners that answered during discovery.
@@ -108,7 +106,6 @@ impl Leader {
             initial_standing: cx.standing(),
             accepted_epochs: BTreeMap::new(),
             promised: ServerSet::from_iter([cx.me]),
-            linked: ServerSet::from_iter([cx.me]),
             lost: ServerSet::EMPTY,
             reported_label: None,
             supporters: support,
@@ -371,7 +368,6 @@ impl Leader {
             return false;
         };
         self.supporters.remove(learner.server);
-        self.linked.remove(learner.server);
         self.syncs.retain(|sync| !sync.is_from(link));
         true
     }
@@ -383,9 +379,7 @@ impl Leader {
             cx.quorum().is_quorum(synced)
                 || self.grace_until.is_some() && cx.store.configs().is_quorum_in_force(synced)
         } else {
-            let may_succeed = !matches!(self.stage, Stage::Synchronising(_))
-                || self.succeeds_former_voters(cx, self.linked, self.lost);
-            may_succeed && cx.electorate().is_quorum(self.supporters)
+            cx.electorate().is_quorum(self.supporters)
         };
         mutant!("leads-without-a-quorum", is_supported = true);
         if is_supported {

@@ -2,7 +2,7 @@
 
 use super::at_leader::{accept, link, send_ack_epoch};
 use super::*;
-use crate::history::{Agreement, History, HistoryId, Label, Outline, StandaloneRun};
+use crate::history::{Agreement, History, HistoryId, Label, Outline};
 
 /// Server 1 of three, which has data without an id, and has been elected.
 fn elected() -> Machine {
@@ -14,7 +14,7 @@ fn elected() -> Machine {
 }
 
 /// Synchronises a follower. One without `Settings::history` has no outline.
-fn join(machine: &mut Machine, peer: u64, outline: Option<Outline>) {
+pub(super) fn join(machine: &mut Machine, peer: u64, outline: Option<Outline>) {
     let handshake = Handshake {
         outline,
         ..Handshake::default()
@@ -102,35 +102,4 @@ fn the_mutant_that_commits_an_id_at_once_is_killed() {
         "proposed-history-id-binds",
         an_id_is_committed_only_by_a_quorum_of_upgraded_voters,
     );
-}
-
-#[test]
-fn a_standalone_write_is_forgotten_durably_only_if_the_log_lacks_it() {
-    let log = [z(1, 0), z(2, 0), z(2, 1)];
-    let history = History {
-        standalone: Some(StandaloneRun {
-            member: Some(ServerId(1)),
-            first_write: Some(z(2, 1)),
-            after: z(1, 0),
-        }),
-        ..History::default()
-    };
-    for (runs_standalone, is_lost) in [(true, true), (true, false), (false, true), (false, false)] {
-        let settings = Settings {
-            runs_standalone,
-            ran_standalone: !runs_standalone,
-            history: Some(history.clone()),
-            ..config(1, if runs_standalone { 1 } else { 3 })
-        };
-        let log = &log[..log.len() - usize::from(is_lost)];
-        let found = recovered(log, promise(2, Standing::Fresh));
-        let rng = ChaCha8Rng::seed_from_u64(1);
-        let mut zab = Zab::start(settings, found, rng, Instant::ZERO);
-        let mut turn = bound("the outputs never end");
-        let is_forgotten = core::iter::from_fn(|| zab.poll()).any(|output| {
-            turn();
-            matches!(output, Output::WriteHistory { history, .. } if history.is_replaceable())
-        });
-        assert_eq!(is_forgotten, is_lost);
-    }
 }

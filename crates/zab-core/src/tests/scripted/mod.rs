@@ -17,6 +17,7 @@ mod startup;
 mod timeouts;
 mod timers;
 mod voter_states;
+mod voters;
 
 use crate::handshake::Handshake;
 use crate::history::History;

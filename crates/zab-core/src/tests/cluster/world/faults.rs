@@ -133,7 +133,8 @@ impl World {
             .filter(|(other, node)| **other != id && node.lost && voters.contains(**other))
             .count();
         let is_tolerated = lost < tolerated || !voters.contains(id);
-        if !is_tolerated || self.standing(id) == Standing::Fresh {
+        if !is_tolerated || !self.lists_tolerate_loss_of(id) || self.standing(id) == Standing::Fresh
+        {
             return;
         }
         if self.random.one_in(2) {

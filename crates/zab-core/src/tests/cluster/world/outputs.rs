@@ -161,6 +161,8 @@ impl World {
                 node.disk.image.promise.accepted >= epoch,
                 "{id:?} begins {epoch:?} before its own promise is durable"
             );
+            let edited = node.list.is_some().then(|| self.voters_listed_by(id));
+            self.oracle.lists.extend(edited.map(|it| (epoch, it)));
             self.oracle.on_marker(epoch, self.incarnation(id));
         }
     }
@@ -212,7 +214,8 @@ impl World {
             Message::Proposals { records } => self.check_proposal(id, link, records.last_record()),
             Message::FollowerInfo { accepted, standing } => {
                 assert_eq!(image.promise.accepted, *accepted);
-                assert!(image.promise.standing == *standing || image.history.has_standalone_run());
+                let may_be_fresh_again = image.history.has_standalone_run() || self.is_growing(id);
+                assert!(image.promise.standing == *standing || may_be_fresh_again);
             }
             Message::LeaderInfo { .. } => self.check_offer(id, link),
             Message::Diff
@@ -275,6 +278,9 @@ impl World {
         node.app.chain = record.chain;
         node.app.segments.push(record.zxid);
         if self.oracle.ledger.len() > known {
+            if !self.oracle.lists.is_empty() {
+                self.oracle.committed_in = node.zab.as_ref().unwrap().cx.store.committed().epoch();
+            }
             self.check_disks();
         }
     }

@@ -7,7 +7,6 @@ use super::super::super::runs::fault_free;
 use super::super::{Setup, World};
 use super::scopes::{Budget, Extent, Scope};
 use super::starts::{self, Preparation, S1, S2, S3, Start, elect, settle};
-use crate::io::Input;
 use std::format;
 use std::rc::Rc;
 use std::string::String;
@@ -219,7 +218,6 @@ fn live(world: &mut World, past: &str, servers: &[ServerId]) {
     let elections = "e".repeat(zk_types::Sizes::SHIPPED.sent_epochs + 1);
     for step in past.replace('x', &elections).chars() {
         if step == 'w' {
-            world.handle(leader, Input::ClientWrite);
             // The length tells the writes of two histories apart.
             world.propose(leader, usize::try_from(leader.0).unwrap());
             settle(world);
@@ -232,12 +230,17 @@ fn live(world: &mut World, past: &str, servers: &[ServerId]) {
     }
 }
 
+/// The run is recorded as 0.1.12 did, which noted whether a client wrote.
 fn standalone_run(world: &World, id: ServerId, past: &str) -> World {
     let mut run = copy_of(world);
     run.server_ids().for_each(|id| run.crash_and_stay_down(id));
     run.listed = Rc::new(Membership::parse(&format!("server.{}=h:1:2", id.0)).unwrap());
     run.runs_standalone = true;
     live(&mut run, &format!("e{past}"), &[id]);
+    let image = &mut run.node(id).disk.image;
+    let recorded = image.history.standalone.as_mut().unwrap();
+    let mut zxids = image.records.iter().map(|it| it.zxid);
+    recorded.first_write = zxids.find(|it| *it > recorded.after && !it.is_marker());
     run
 }
 
