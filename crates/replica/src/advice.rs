@@ -81,8 +81,8 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
             servers(intact)
         ),
         Need::FormerVoters { servers: missing } => format!(
-            "its `server.N` lines name other voters than its data does, and more than half of the former voters must \
-             take part in such a change, so it waits for {}. If the new lines list them as voters, restart them with \
+            "its `server.N` lines name other voters than its data does, and too few of the former voters take part \
+             in that change; it lacks {}. If the new lines list them as voters, restart them with \
              those lines. Otherwise put the former lines back, and remove fewer voters at a time. To go on without \
              them, stop them for good, stop this server, and run `vivarium refound zoo.cfg`, which keeps its data and sessions",
             servers(missing)
