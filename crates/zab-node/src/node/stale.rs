@@ -12,8 +12,8 @@ impl<M: StateMachine> Node<M> {
     /// a leader. While a node receives a snapshot, it keeps its previous state.
     ///
     /// **A restart can take the state back.** Without a leader, a node replays its log only as far
-    /// as later records prove it committed, which leaves out at least the last record. If that
-    /// leaves out all commands, this returns `None`.
+    /// as it has stored that it is committed. A crash within a tick of the last record leaves out
+    /// at least that record. If that leaves out all commands, this returns `None`.
     pub fn stale_state(&self) -> Option<(&M, Zxid)> {
         let is_complete = self
             .complete_at

@@ -50,11 +50,16 @@ fn written(count: u64, change: fn(&mut Settings)) -> Network {
 fn a_node_shows_its_state_in_an_outage_and_after_a_restart() {
     for (count, replayed) in [(0, Some(vec![])), (1, None), (3, Some(vec![0, 1]))] {
         let mut network = written(count, |_| ());
+        let before_an_idle_tick = network.disks[&1].clone();
         (2..=3).for_each(|id| network.kill(id));
         network.run_for(3_000);
         assert_eq!(network.nodes[&1].leader(), None);
         assert_eq!(stale(&network, 1), Some((0..count).collect()));
         network.kill(1);
+        network.start(1, |_| ());
+        assert_eq!(stale(&network, 1), Some((0..count).collect()));
+        network.kill(1);
+        network.disks.insert(1, before_an_idle_tick);
         network.start(1, |_| ());
         assert_eq!(stale(&network, 1), replayed);
         network.start(2, |_| ());
