@@ -35,7 +35,7 @@ impl Lookup {
                     self.version = Some(node.stat.version);
                 }
                 Part::End => return Ok(Progress::Complete),
-                _ => {}
+                Part::Session(..) | Part::AccessList(..) | Part::Node(_) | _ => {}
             }
         }
         Ok(Progress::Incomplete)

@@ -106,9 +106,9 @@ impl Replica {
     }
 
     fn withdraw_for(&mut self, need: Need) {
+        self.end_service();
         if self.clients.mode() != Mode::Closed {
-            self.end_service();
-            self.clients.stop_serving();
+            self.clients.on_role(self.now, Role::Looking);
         }
         if self.apache_checks.need.replace(need).is_none() {
             self.work.push_back(Work::Zab(ZabInput::Withdraw));

@@ -3,7 +3,7 @@
 
 use super::{Context, Host, Waiting};
 use replica::io::{Input, Output};
-use replica::{ConnId, HoldFailure, MemoryPressure, Notice, Reading};
+use replica::{ConnId, HoldFailure, MemoryPressure, Need, Notice, Reading};
 use sim_core::internal::{ConnNumber, Micros, Port, Side};
 use sim_oracles::service::{Eviction, Process, RoleChange, Status, Traffic};
 use sim_oracles::violation::Violation;
@@ -179,6 +179,10 @@ impl Host {
                 Notice::Removed
                 | Notice::Admitted
                 | Notice::Diverged { .. }
+                | Notice::Waiting {
+                    need: Need::Cutover,
+                    ..
+                }
                 | Notice::Note(Note::DiskStalled)
                 | Notice::ConnectionsClosed {
                     why: HoldFailure::Snapshot | HoldFailure::NotServing,

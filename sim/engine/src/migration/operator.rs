@@ -147,7 +147,7 @@ impl Operator {
         }
         match event {
             OperatorEvent::EndTrial if self.makes_mistakes && self.has_stray_setting => {
-                self.end_trial(cx)
+                self.end_trial(cx);
             }
             OperatorEvent::Inspect => return self.inspect(cx),
             OperatorEvent::Redirect(client) => self.point_at_new(client, cx),

@@ -51,7 +51,8 @@ impl Operator {
         let is_advised = serving.is_none()
             && replicas().any(|(_, it)| message(it).contains("remove `migrate.from`"));
         let is_unused = affected.is_empty() && !self.makes_mistakes;
-        if !is_unused && !(is_advised && self.rng.percent(30)) {
+        let acts = is_unused || is_advised && self.rng.percent(30);
+        if !acts {
             cx.env.queue.after(self.tick, OperatorEvent::Inspect.into());
             return Ok(());
         }
