@@ -1,5 +1,6 @@
 use super::outline::EpochEnd;
 use super::*;
+use std::vec;
 use zk_types::{Standing, Zxid};
 
 fn label(id: u64, agreement: Agreement, epoch: u32) -> Option<Label> {
@@ -114,6 +115,13 @@ fn a_standalone_run_never_displaces_a_members_records() {
     ours.epochs[0].last = Zxid::new(Epoch(1), 6);
     assert_eq!(compare(&ours, &run(true)), Some(Conflict::Fork));
     assert_eq!(compare(&ours, &run(false)), None);
+}
+
+#[cfg(mutants)]
+#[test]
+fn the_mutant_that_keeps_an_unused_standalone_run_out_is_killed() {
+    let test = a_standalone_run_never_displaces_a_members_records;
+    crate::tests::assert_killed("unused-standalone-run-conflicts", test);
 }
 
 #[test]
