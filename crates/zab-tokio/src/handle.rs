@@ -99,8 +99,8 @@ impl<M: StateMachine> Handle<M> {
     /// The state holds only committed commands, but may lack any number of the latest ones. To
     /// follow it, call [`Handle::changes`] first, as for [`Handle::read_with_zxid`].
     ///
-    /// **A restart can take the state back**, even after a clean shutdown: until it has a leader, a
-    /// node leaves out the end of its log, which it cannot prove committed. Compare the zxids if
+    /// **A restart can take the state back**: until it has a leader, a node that crashed just after
+    /// a write leaves out the end of its log, which it cannot prove committed. Compare the zxids if
     /// that matters.
     ///
     /// The call waits, and does not fail, while the node has no state to show: it is new, its files

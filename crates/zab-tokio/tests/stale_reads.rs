@@ -34,9 +34,8 @@ fn a_full_node_without_a_leader_shows_its_state_also_after_a_restart() {
         nodes[0].shutdown().await.unwrap();
         let stopped = nodes[0].read_stale(|_| ()).await;
         assert!(matches!(stopped, Err(Error::Stopped(StopReason::ShutDown))));
-        // Only a later record proves that a command in the log was committed.
         let (replayed, _) = stale_values(&cluster.start(0).await).await;
-        assert!(replayed.len() >= 4 && values.starts_with(&replayed));
+        assert_eq!(replayed, values);
     });
 }
 
