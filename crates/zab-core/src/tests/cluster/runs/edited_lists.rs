@@ -108,7 +108,7 @@ fn run_with_edits(seed: u64) -> usize {
     let calm = Setup {
         elections: Elections::Honest,
         caller: Caller::SERVER,
-        ..careless.clone()
+        ..careless
     };
     let mut world = World::new(calm, seed);
     converge(&mut world, "bootstrap");
