@@ -86,7 +86,7 @@ fn client_with_event(servers: usize, silence: Duration) -> (Ensemble, usize, Cli
 }
 
 #[test]
-fn a_silent_client_that_got_a_late_event_is_reset_before_its_session_expires() {
+pub(crate) fn a_silent_client_that_got_a_late_event_is_reset_before_its_session_expires() {
     for (servers, sends_half_a_ping) in [(3, false), (3, true), (1, false), (1, true)] {
         let silence = TIMEOUT * 3 / 5;
         let (mut ensemble, server, mut client) = client_with_event(servers, silence);
@@ -104,7 +104,7 @@ fn a_silent_client_that_got_a_late_event_is_reset_before_its_session_expires() {
 }
 
 #[test]
-fn a_client_that_pings_after_a_late_event_stays_connected() {
+pub(crate) fn a_client_that_pings_after_a_late_event_stays_connected() {
     for servers in [3, 1] {
         let (mut ensemble, server, mut client) = client_with_event(servers, TIMEOUT * 3 / 5);
         for _ in 0..4 {

@@ -2,12 +2,24 @@
 //! reaches. Run it with `cargo xtask test -p replica --test protocol --only mutants`.
 
 use crate::{
-    apache_checks, edited_lists, ensemble, growing, holding, leases, memory, own_line, reserves,
-    restored_volumes, stale_members, turns, undo_window, watch_replay,
+    apache_checks, edited_lists, ensemble, growing, holding, leases, memory, own_line, refusals,
+    reserves, restored_volumes, stale_members, turns, undo_window, watch_replay,
 };
 use std::panic::catch_unwind;
 
 const KILLERS: &[(&str, fn())] = &[
+    (
+        "negative-sequence-number",
+        refusals::the_end_of_the_sequence_numbers_is_announced_once_a_minute_and_then_named,
+    ),
+    (
+        "renewal-cancels-no-reset",
+        leases::a_client_that_pings_after_a_late_event_stays_connected,
+    ),
+    (
+        "late-event-keeps-a-holder-connected",
+        leases::a_silent_client_that_got_a_late_event_is_reset_before_its_session_expires,
+    ),
     (
         "lagging-import-is-joined",
         apache_checks::servers_that_are_ahead_of_the_import_do_not_join_it,

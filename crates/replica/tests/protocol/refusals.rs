@@ -86,7 +86,7 @@ fn a_hard_quota_is_named_with_the_limit_that_refuses() {
 }
 
 #[test]
-fn the_end_of_the_sequence_numbers_is_announced_once_a_minute_and_then_named() {
+pub(crate) fn the_end_of_the_sequence_numbers_is_announced_once_a_minute_and_then_named() {
     let mut settings = Settings::from(config());
     settings.root_age = i32::MAX - 2;
     let mut server = Standalone::start_on(MemoryDisk::default(), settings);
