@@ -113,7 +113,7 @@ impl Deciding<'_> {
     /// its quorums, although it may never be committed. A server that was the only voter is safe,
     /// because the others can have a leader without it only after that commit.
     fn former_members(&self, log: &[Record]) -> Option<Membership> {
-        let needs_commit = self.listed == Listed::OtherVoters;
+        let needs_commit = self.listed.has_other_voters();
         mutant!("proposed-members-replace-the-listed", needs_commit = false);
         let members = match needs_commit {
             true => self.committed_members(log),
@@ -141,6 +141,6 @@ impl Deciding<'_> {
     /// 2. Its newest records cannot be read, and the others still name B.
     /// 3. A starts empty, and waits for B, which has no copy.
     fn adds_voters(&self, logged: &Membership) -> bool {
-        logged.version() > self.listed_version && Listed::of(logged, self.me) == Listed::OtherVoters
+        logged.version() > self.listed_version && Listed::of(logged, self.me).has_other_voters()
     }
 }

@@ -17,7 +17,9 @@ pub enum Listed {
     Itself,
     /// Members, of which no other votes.
     NoOtherVoter,
-    /// Another voter.
+    /// Other voters, all with a weight of 0.
+    WeightlessVoters,
+    /// Another voter with a weight.
     OtherVoters,
 }
 
@@ -109,7 +111,7 @@ pub(super) fn decide(files: Files, listed: Listed) -> Start {
     let logs_other_voters = logged == Logged::OtherVoters;
     mutant!("logged-voters-ignored", logs_other_voters = false);
     let has_peers = logs_other_voters || voted == Voted::WithOthers && logged == Logged::Nobody;
-    let is_alone = is_apart || listed != Listed::OtherVoters && !has_peers;
+    let is_alone = is_apart || !listed.has_other_voters() && !has_peers;
     let was_member = match logged {
         Logged::Nobody => !matches!(standing, None | Some(Standing::Fresh)),
         Logged::NoOtherVoter => false,
@@ -147,9 +149,15 @@ pub(super) fn decide(files: Files, listed: Listed) -> Start {
     let is_member = voted != Voted::Unknown;
     mutant!("member-without-its-list-serves", is_member = false);
     let asks = listed == Listed::Nobody || listed == Listed::Itself && is_unlogged;
+    // The data remembers no voter without weight, so only one with a weight shows growth.
+    let grows = listed == Listed::OtherVoters;
+    mutant!(
+        "weightless-voters-pass-for-growth",
+        grows = listed.has_other_voters()
+    );
     if asks && !is_member {
         Start::Standalone { ran_standalone }
-    } else if voted == Voted::Alone && listed == Listed::OtherVoters && is_unlogged {
+    } else if voted == Voted::Alone && grows && is_unlogged {
         // A fresh server whose log names other members than its list loses its vote when it meets a
         // member. That member could then lead without this server's writes.
         Start::Growing
@@ -165,11 +173,17 @@ impl Listed {
     pub fn of(members: &Membership, me: ServerId) -> Listed {
         if members.is_empty() {
             Listed::Nobody
-        } else if members.voters().any(|(id, _)| id != me) {
+        } else if members.voters().any(|(id, it)| id != me && it.weight > 0) {
             Listed::OtherVoters
+        } else if members.voters().any(|(id, _)| id != me) {
+            Listed::WeightlessVoters
         } else {
             Listed::NoOtherVoter
         }
+    }
+
+    pub(super) fn has_other_voters(self) -> bool {
+        matches!(self, Listed::WeightlessVoters | Listed::OtherVoters)
     }
 }
 
