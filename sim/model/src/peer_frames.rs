@@ -20,6 +20,7 @@ pub const REJOINED: PeerMessage = PeerMessage::App { kind: Some(3) };
 pub enum PeerMessage {
     Handshake {
         version: u16,
+        sender: u64,
         incarnation: u64,
         is_callback: bool,
         has_moved: bool,
@@ -183,11 +184,14 @@ fn read(payload: &[u8]) -> Result<PeerMessage, Malformed> {
 fn handshake(bytes: &mut Bytes<'_>) -> Result<PeerMessage, Malformed> {
     bytes.take(4)?;
     let version = u16::from_be_bytes([bytes.byte()?, bytes.byte()?]);
-    bytes.take(39)?;
+    bytes.take(2)?;
+    let sender = bytes.long()?.cast_unsigned();
+    bytes.take(29)?;
     let former_address = u16::from_be_bytes([bytes.byte()?, bytes.byte()?]);
     bytes.take(former_address.into())?;
     Ok(PeerMessage::Handshake {
         version,
+        sender,
         incarnation: bytes.number()?,
         is_callback: bytes.byte()? == 1,
         has_moved: bytes.byte()? == 1,

@@ -6,6 +6,7 @@ use crate::quorum_model::{Servers, bit};
 use sim_core::internal::{ConnNumber, Micros, SECOND, Side};
 use sim_model::collections::{SortedMap, SortedSet};
 use sim_model::peer_frames::{PeerMessage, Reader};
+use sim_script::members::id;
 
 pub(super) const CALLBACK_MAX: Micros = 4 * SECOND;
 
@@ -17,6 +18,9 @@ pub(super) struct Processes {
     callbacks: SortedSet<ConnNumber>,
     /// By peer: the process of its latest handshake.
     latest: SortedMap<usize, Process>,
+    /// By server id: the process that an impostor has claimed since. Its callback goes on after it
+    /// has hung up.
+    forged: SortedMap<u64, u64>,
 }
 
 #[derive(Clone)]
@@ -34,25 +38,45 @@ struct Process {
 }
 
 impl Processes {
-    pub(super) fn on_read(&mut self, link: PeerLink, peer: usize, bytes: &[u8], now: Micros) {
-        let conn = self.conns.entry(link.conn).or_default();
-        let Conn::Opening(reader) = conn else { return };
-        let Some(first) = reader.push(bytes).unwrap_or_default().into_iter().next() else {
-            return;
+    /// The first message of a connection, if these bytes complete it.
+    fn first_message(&mut self, conn: ConnNumber, bytes: &[u8]) -> Option<PeerMessage> {
+        let state = self.conns.entry(conn).or_default();
+        let Conn::Opening(reader) = state else {
+            return None;
         };
-        let PeerMessage::Handshake {
+        let first = reader.push(bytes).ok()?.into_iter().next()?;
+        *state = Conn::Open { incarnation: None };
+        Some(first)
+    }
+
+    pub(super) fn on_impostor_read(&mut self, conn: ConnNumber, bytes: &[u8]) {
+        // One byte at a time, because a malformed frame may follow the handshake.
+        let first = (bytes.chunks(1)).find_map(|byte| self.first_message(conn, byte));
+        if let Some(PeerMessage::Handshake {
+            sender,
+            incarnation,
+            ..
+        }) = first
+        {
+            self.forged.insert(sender, incarnation);
+        }
+    }
+
+    pub(super) fn on_read(&mut self, link: PeerLink, peer: usize, bytes: &[u8], now: Micros) {
+        let Some(PeerMessage::Handshake {
             incarnation,
             is_callback: false,
             has_moved,
             ..
-        } = first
+        }) = self.first_message(link.conn, bytes)
         else {
-            *conn = Conn::Open { incarnation: None };
             return;
         };
-        *conn = Conn::Open {
+        let open = Conn::Open {
             incarnation: Some(incarnation),
         };
+        self.conns.insert(link.conn, open);
+        self.forged.remove(&id(peer).0);
         let has_answered = link.side == Side::Dialler;
         // A server also calls peers to ask about their data. That admits no process, unless one is
         // held.
@@ -123,9 +147,9 @@ impl Processes {
         else {
             return false;
         };
-        self.latest
-            .get(&peer)
-            .is_some_and(|latest| latest.incarnation != *own)
+        let latest = self.latest.get(&peer).map(|latest| &latest.incarnation);
+        let mut later = latest.into_iter().chain(self.forged.get(&id(peer).0));
+        later.any(|incarnation| incarnation != own)
     }
 }
 
