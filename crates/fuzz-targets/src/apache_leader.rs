@@ -42,6 +42,7 @@ fn feed(chunks: &[&[u8]]) -> (Zxid, Vec<&'static str>) {
                 Output::Lost(_) => "is lost",
                 Output::Revalidated { .. } => "revalidates",
                 Output::Synced => "syncs",
+                Output::Found(_) => "finds",
             });
         }
     };

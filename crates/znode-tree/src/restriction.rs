@@ -1,9 +1,12 @@
 //! The settings and limits that make the tree reject a valid write.
 
 use crate::limits::Measure;
-use crate::sequence::REMEDY;
 use alloc::boxed::Box;
 use core::fmt;
+
+/// A restore keeps the counter, so only a new znode helps.
+pub(crate) const SEQUENCE_REMEDY: &str = "move its clients to a new parent, or, if they do not need unique \
+     numbers, stop them, and delete and recreate the parent";
 
 /// The most entries in one ACL, because a permission check may compare all of them.
 pub(crate) const ENTRIES_MAX: usize = 1_024;
@@ -140,7 +143,7 @@ impl fmt::Display for Restriction {
             ),
             Restriction::SequenceExhausted => write!(
                 f,
-                "the parent has used all 2147483648 sequence numbers; {REMEDY}"
+                "the parent has used all 2147483648 sequence numbers; {SEQUENCE_REMEDY}"
             ),
             Restriction::RecursiveDelete => write!(
                 f,

@@ -2,16 +2,13 @@
 
 use crate::Tree;
 use crate::node::{NO_NODE, ROOT};
+use crate::restriction::SEQUENCE_REMEDY;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::fmt;
 
 /// Half of the sequence numbers.
 const WARNING_FROM: u32 = 1 << 30;
-
-/// A restore keeps the counter, so only a new znode helps.
-pub(crate) const REMEDY: &str = "move its clients to a new parent, or, if they do not need unique \
-     numbers, stop them, and delete and recreate the parent";
 
 /// A parent that has used at least half of its sequence numbers. It displays as a warning for an
 /// operator.
@@ -41,7 +38,7 @@ impl fmt::Display for HighSequence {
         write!(
             f,
             "{path:.1024} has {left} of its 2147483648 sequence numbers left, and without one, a \
-             sequential create below it fails with BadArguments; {REMEDY}"
+             sequential create below it fails with BadArguments; {SEQUENCE_REMEDY}"
         )
     }
 }

@@ -12,7 +12,8 @@ pub use self::arguments::{
 };
 pub use self::in_progress::{InProgress, SessionStep};
 use self::syntax::{
-    AndCrash, Client, Groups, Lane, Number, Part, Server, ServerOrNothing, Syntax, Text, Time, Unedited,
+    AndCrash, Client, Groups, Lane, Number, Part, Server, ServerOrNothing, Syntax, Text, Time,
+    Unedited,
 };
 use self::table::{fault_kinds, faults};
 use crate::names::{ConnName, Machine};
