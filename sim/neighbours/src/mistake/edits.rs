@@ -194,7 +194,10 @@ impl Mistake {
             };
             let agreeing = self.involved.iter().copied().filter(agrees);
             let voters = BTreeSet::from_iter(agreeing.map(|it| id(site.machines.position(it))));
-            let voters = || voters.iter().copied().filter(|it| votes(*it, list));
+            // A voter without weight can neither lead, nor support a shorter log than its own.
+            let has_weight =
+                |it: &ServerId| list.voters().any(|(id, own)| id == *it && own.weight > 0);
+            let voters = || voters.iter().copied().filter(has_weight);
             let must_serve = !settings.reconfigures
                 && self.edits.was_founded
                 && voters().any(|it| it == id(site.machines.position(server)))
