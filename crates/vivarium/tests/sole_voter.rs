@@ -164,12 +164,11 @@ fn former_member(list: &str, change: &str) -> (TestDir, PathBuf) {
 
 #[test]
 fn a_file_that_would_override_the_logged_voters_is_refused() {
-    for is_refounded in [true, false] {
+    for runs_standalone in [false, true] {
         let [one, two, three] = lines();
         let (home, dynamic) = former_member(&format!("{one}\n{two}"), &observer(&three));
-        if is_refounded {
-            expect_exit(0, &["refound", &config(&home, &dynamic, "")]);
-        } else {
+        expect_exit(0, &["refound", &config(&home, &dynamic, "")]);
+        if runs_standalone {
             fs::write(&dynamic, &one).unwrap();
             let mut server = start(&home, &dynamic, "");
             ask(&server, &["create", "/a"]);

@@ -137,7 +137,9 @@ pub const TOPICS: &[Topic] = &[
                 "migrate.from",
                 "none",
                 "Comma-separated `host:quorumPort` of every server of the Apache ensemble to [migrate \
-                 from](moving-from-apache.md). Ignored once this server has its own data.",
+                 from](moving-from-apache.md). A server that \
+                 [has its own data](moving-from-apache.md#if-a-new-server-already-has-data) does not migrate, \
+                 and does not serve if that ensemble has had no cutover.",
             ),
         ],
     },
