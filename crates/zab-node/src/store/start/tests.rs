@@ -4,7 +4,7 @@ use super::*;
 use Standing::{Amnesiac, Damaged, Fresh, Member};
 
 fn for_every_input(check: impl Fn(Files, Listed, Start) -> bool) {
-    use Listed::{Itself, NoOtherVoter, Nobody, OtherVoters};
+    use Listed::{Itself, NoOtherVoter, Nobody, OtherVoters, WeightlessVoters};
     for loss in [
         None,
         Some(Loss::Promise),
@@ -20,7 +20,7 @@ fn for_every_input(check: impl Fn(Files, Listed, Start) -> bool) {
         ] {
             for run in [Run::None, Run::WithoutWrites, Run::WithWrites] {
                 for logged in [Logged::Nobody, Logged::NoOtherVoter, Logged::OtherVoters] {
-                    for listed in [Nobody, Itself, NoOtherVoter, OtherVoters] {
+                    for listed in [Nobody, Itself, NoOtherVoter, WeightlessVoters, OtherVoters] {
                         for bits in 0..12 {
                             let files = Files {
                                 loss,
@@ -82,8 +82,7 @@ fn whole_files_keep_their_vote() {
 #[test]
 fn files_are_given_up_only_if_another_voter_can_replace_them() {
     for_every_input(|files, listed, start| {
-        let has_peer =
-            listed == Listed::OtherVoters || listed != Listed::Nobody && names_peers(files);
+        let has_peer = listed.has_other_voters() || listed != Listed::Nobody && names_peers(files);
         let is_replicated = has_peer && !files.ran_standalone && files.run != Run::WithWrites;
         (start == Start::WithoutFiles) == (files.loss.is_some() && is_replicated)
     });
@@ -102,7 +101,7 @@ fn a_server_runs_standalone_only_if_it_asks_to_and_remembers_no_voters() {
 #[test]
 fn a_sole_voter_needs_no_promise() {
     for_every_input(|files, listed, start| {
-        let is_sole = listed != Listed::OtherVoters
+        let is_sole = !listed.has_other_voters()
             && files.logged != Logged::OtherVoters
             && files.voted != Voted::WithOthers;
         let is_complete = files.loss == Some(Loss::Promise) && !files.lacks_an_epoch;
