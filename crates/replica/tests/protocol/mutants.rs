@@ -146,7 +146,7 @@ const KILLERS: &[(&str, fn())] = &[
     ),
     (
         "former-peers-join-a-standalone-run",
-        own_line::a_member_of_0_1_12_that_ran_alone_logs_no_members,
+        own_line::the_lower_of_two_that_ran_alone_logs_no_members,
     ),
     (
         "standalone-run-yields-to-no-leader",

@@ -136,6 +136,17 @@ pub(crate) fn a_member_of_0_1_12_that_ran_alone_logs_no_members() {
 }
 
 #[test]
+pub(crate) fn the_lower_of_two_that_ran_alone_logs_no_members() {
+    let mut ensemble = Ensemble::start_growing(2, 2, NO_SNAPSHOTS, 1);
+    start_alone(&mut ensemble, 0);
+    let mut client = connect(&mut ensemble, 0);
+    write(&mut ensemble, 0, &mut client, "/alone");
+    ensemble.advance(TICK * 20);
+    start_with(&mut ensemble, 0, &[1, 2]);
+    assert_all_vote_and_have(&mut ensemble, "/alone");
+}
+
+#[test]
 fn members_that_all_lost_their_lists_wait_and_are_corrected_one_by_one() {
     let mut ensemble = stopped();
     (0..3).for_each(|index| start_alone(&mut ensemble, index));
