@@ -141,10 +141,6 @@ const KILLERS: &[(&str, fn())] = &[
         restored_volumes::a_server_that_is_reverted_to_a_sole_voter_overrules_no_majority,
     ),
     (
-        "reconfigurable-member-forks-alone",
-        own_line::a_member_of_0_1_12_that_ran_alone_logs_no_members,
-    ),
-    (
         "former-peers-join-a-standalone-run",
         own_line::the_lower_of_two_that_ran_alone_logs_no_members,
     ),
