@@ -1,10 +1,11 @@
 //! Asks the old ensemble whether it has had a cutover, for a server that has `migrate.from` and its
 //! own data. Without a cutover, that data cannot be the old ensemble's.
 //!
-//! After a real cutover the old ensemble is usually gone, so the server waits for less than a tick.
-//! It then serves, and goes on asking until it has an answer.
+//! After a real cutover the old ensemble is usually gone, so the server waits for less than a tick
+//! if nobody answers. It then serves, and goes on asking. While an old leader sends its snapshot,
+//! the server waits for the end: data from a rehearsal looks just like data from the real cutover.
 
-use super::{EPOCHS_SKIPPED, observer_settings, old_server};
+use super::{observer_settings, old_server};
 use crate::addresses::DialAddress;
 use crate::api::Config;
 use crate::io::Output;
@@ -13,9 +14,9 @@ use alloc::vec::Vec;
 use apache_peer::{Input as PeerInput, Observer, Output as PeerOutput};
 use core::time::Duration;
 use ops_core::finish::{CUTOVER_ZNODE, is_cutover};
-use zab_core::{LinkId, Summary};
+use zab_core::LinkId;
 use zab_node::links::PeerPort;
-use zk_types::{Instant, Zxid, mutant};
+use zk_types::{Instant, mutant};
 use znode_tree::TreeConfig;
 
 #[derive(Clone)]
@@ -25,9 +26,6 @@ pub(crate) struct CutoverCheck {
     links: u64,
     tick: Duration,
     wait: Wait,
-    /// Whether the epoch is too low for data from a cutover. The server can then wait for as long
-    /// as the old leader sends its snapshot, without delaying any migrated ensemble.
-    is_epoch_too_low: bool,
     has_cutover: Option<bool>,
 }
 
@@ -55,7 +53,6 @@ impl CutoverCheck {
         config: &Config,
         servers: &[(String, u16)],
         tree: &TreeConfig,
-        own: &Summary,
         now: Instant,
     ) -> CutoverCheck {
         let settings = observer_settings(config, 1, tree.clone());
@@ -66,13 +63,11 @@ impl CutoverCheck {
             is_answered: false,
             next_dial: now,
         });
-        let epoch = own.accepted.max(own.last.epoch());
         CutoverCheck {
             queries: queries.collect(),
             links: 0,
             tick: config.tick,
             wait: Wait::NotBegun,
-            is_epoch_too_low: own.last > Zxid::ZERO && epoch.0 < EPOCHS_SKIPPED,
             has_cutover: None,
         }
     }
@@ -104,10 +99,10 @@ impl CutoverCheck {
     pub(crate) fn on_timeout(&mut self, now: Instant, outputs: &mut impl Extend<Output>) {
         self.wait = match self.wait {
             Wait::NotBegun => Wait::Until(now + self.tick * 3 / 4),
-            Wait::Until(end) if end <= now && self.is_epoch_too_low => Wait::WhileAnswered,
-            Wait::Until(end) if end <= now => Wait::Over,
+            Wait::Until(end) if end <= now => Wait::WhileAnswered,
             Wait::Until(_) | Wait::WhileAnswered | Wait::Over => self.wait,
         };
+        self.end_unanswered_wait();
         for server in 0..self.queries.len() {
             if self.queries[server].next_dial <= now {
                 self.handle(now, server, PeerInput::Timeout, outputs);
@@ -180,6 +175,10 @@ impl CutoverCheck {
                 query.next_dial = now + self.tick;
             }
         }
+        self.end_unanswered_wait();
+    }
+
+    fn end_unanswered_wait(&mut self) {
         if self.wait == Wait::WhileAnswered && !self.queries.iter().any(|it| it.is_answered) {
             self.wait = Wait::Over;
         }

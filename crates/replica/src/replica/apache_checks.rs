@@ -45,7 +45,7 @@ impl Replica {
     pub(super) fn begin_cutover_check(&mut self) {
         mutant!("own-data-ignores-the-old-ensemble", return);
         let (servers, tree) = (&self.apache_checks.migrate_from, self.state.tree_config());
-        let check = CutoverCheck::new(&self.config, servers, tree, &self.zab.summary(), self.now);
+        let check = CutoverCheck::new(&self.config, servers, tree, self.now);
         self.apache_checks.cutover = Some(Box::new(check));
         self.withdraw_for(Need::OldEnsemble);
     }

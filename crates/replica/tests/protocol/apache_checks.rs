@@ -149,28 +149,47 @@ fn an_empty_server_does_not_serve_the_data_of_a_trial() {
     assert_eq!(need(&mut ensemble, 2), Some(Need::Cutover));
 }
 
-#[test]
-fn a_migrated_server_restarts_within_a_tick_whatever_the_old_ensemble_does() {
+/// A server that has had a cutover. Also returns what `tried_out` does.
+fn migrated() -> (Ensemble, Vec<u8>, Vec<u8>) {
     let (mut ensemble, old, cutover) = tried_out(1, true);
     restart_empty(&mut ensemble, 0, None);
     ensemble.advance(TICK / 10);
     ensemble.send_from_old_leader(0, &[&old[..], &cutover].concat());
     ensemble.wait_until_all_serve();
+    (ensemble, old, cutover)
+}
+
+#[test]
+fn a_migrated_server_restarts_within_a_tick_whether_or_not_the_old_ensemble_runs() {
+    let (mut ensemble, old, cutover) = migrated();
     let whole = [&old[..], &cutover].concat();
-    let stalled = &old[..old.len() / 2];
     let rest = TICK - TICK / 10;
     for (answer, wait) in [
         (None, rest),
-        (Some(stalled), rest),
+        (Some(&[][..]), rest),
         (Some(&whole[..]), Duration::ZERO),
     ] {
         ensemble.set_old_leader_listens(answer.is_some());
         restart_all(&mut ensemble);
         ensemble.advance(TICK / 10);
-        if let Some(bytes) = answer {
+        if let Some(bytes) = answer.filter(|it| !it.is_empty()) {
             ensemble.send_from_old_leader(0, bytes);
         }
         ensemble.advance(wait);
         assert!(ensemble.replica(0).is_serving());
+    }
+}
+
+#[test]
+fn data_from_a_rehearsal_is_not_served_while_a_snapshot_arrives() {
+    let (mut ensemble, old, _) = migrated();
+    restart_all(&mut ensemble);
+    ensemble.advance(TICK / 10);
+    let (first, rest) = old.split_at(old.len() / 2);
+    for (bytes, expected) in [(first, Need::OldEnsemble), (rest, Need::Cutover)] {
+        ensemble.send_from_old_leader(0, bytes);
+        ensemble.advance(TICK * 4);
+        assert_eq!(need(&mut ensemble, 0), Some(expected));
+        assert!(!ensemble.replica(0).is_serving());
     }
 }
