@@ -144,8 +144,9 @@ pub enum Input<'a> {
         descriptors: (u64, u64),
     },
     /// The shell is about to stop the server, which has not failed. The server stores that its last
-    /// write is durable and committed. Run the remaining tasks of the log's lane, unless the disk
-    /// is full or hangs. No answer follows, and none is needed.
+    /// write is durable and committed, and resets the connections that must not be closed in order.
+    /// Carry out those outputs, and run the remaining tasks of the log's lane, unless the disk is
+    /// full or hangs. No answer follows, and none is needed.
     ShutDown,
 }
 

@@ -135,19 +135,28 @@ impl Order {
     }
 
     /// Closes a connection whose own request has ended it. The client expects that, so its last
-    /// replies need no lease.
+    /// replies need no lease, and no reset may discard them.
     pub(super) fn finish(&mut self, conn: ConnId) {
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
             pipeline.lease.send_until = None;
+            self.leasing.cancel_reset(pipeline);
         }
         self.close(conn);
     }
 
     /// Closes a connection, after flushing its output unless it is held or withheld. The client
     /// might get the output and miss the close.
+    ///
+    /// If a reset is scheduled, it happens now: the close would cancel it, and might never arrive.
     pub(crate) fn close(&mut self, conn: ConnId) {
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
             let is_covered = self.leasing.covers(pipeline, self.now);
+            let has_last_reply = is_covered && pipeline.has_unsent_reply();
+            let needs_reset = pipeline.lease.reset_at.is_some() && !has_last_reply;
+            mutant!("close-cancels-a-reset", needs_reset = false);
+            if needs_reset {
+                return self.reset_connection(conn);
+            }
             let bytes = pipeline.take_out();
             if !bytes.is_empty() && pipeline.held.is_none() {
                 self.pipelines.remove_buffered(bytes.len());
@@ -187,9 +196,12 @@ impl Order {
     pub(crate) fn abort(&mut self, conn: ConnId) {
         let used = self.bytes_of(conn);
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
-            let bytes = pipeline.drop_out();
+            let (bytes, needs_reset) = (pipeline.drop_out(), pipeline.lease.reset_at.is_some());
             self.pipelines.remove_buffered(bytes);
             self.counts.closed_for_memory += 1;
+            if needs_reset {
+                self.emit(Output::ClientResetOnClose { conn });
+            }
             self.effects.push_back(Effect::Aborted(conn, used));
             self.on_closed(conn);
         }

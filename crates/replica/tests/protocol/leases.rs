@@ -3,6 +3,7 @@
 use crate::support::*;
 use std::time::Duration;
 use zk_proto::Request;
+use zk_types::Op;
 
 /// The session timeout that clients of an [`Ensemble`] are granted.
 const TIMEOUT: Duration = Duration::from_secs(4);
@@ -74,8 +75,11 @@ fn a_silent_client_gets_its_events_and_expires_on_time() {
 
 /// A server, and a client of it that has been silent for `silence`, and has just got an event.
 fn client_with_event(servers: usize, silence: Duration) -> (Ensemble, usize, Client) {
-    let mut ensemble = Ensemble::start(servers, NO_SNAPSHOTS, 1);
-    let server = (ensemble.leader() + 1) % servers;
+    add_client_with_event(Ensemble::start(servers, NO_SNAPSHOTS, 1), silence)
+}
+
+fn add_client_with_event(mut ensemble: Ensemble, silence: Duration) -> (Ensemble, usize, Client) {
+    let server = (ensemble.leader() + 1) % ensemble.len();
     let mut client = connect(&mut ensemble, server);
     ensemble.ask(server, &mut client, &get("/", true));
     ensemble.advance(silence);
@@ -100,6 +104,43 @@ pub(crate) fn a_silent_client_that_got_a_late_event_is_reset_before_its_session_
             assert!(is_live(&mut ensemble, &client), "{servers} servers");
         }
         assert!(ensemble.was_reset(server, client.conn));
+    }
+}
+
+#[test]
+pub(crate) fn a_close_for_another_reason_is_a_reset_after_a_late_event() {
+    let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
+    for server in 0..3 {
+        ensemble.switch_off_holding(server);
+        ensemble.stop_server(server);
+        ensemble.start_server(server);
+    }
+    ensemble.wait_until_all_serve();
+    let (mut ensemble, server, client) = add_client_with_event(ensemble, TIMEOUT * 3 / 5);
+    ensemble.stop_server(ensemble.leader());
+    ensemble.advance(TIMEOUT / 5);
+    assert!(!ensemble.is_open(server, client.conn));
+    assert!(ensemble.was_reset(server, client.conn));
+}
+
+#[test]
+fn a_stop_resets_only_the_connections_that_got_a_late_event() {
+    for servers in [3, 1] {
+        for (silence, is_late) in [(TIMEOUT * 3 / 5, true), (TIMEOUT / 4, false)] {
+            let (mut ensemble, server, client) = client_with_event(servers, silence);
+            ensemble.input(server, replica::io::Input::ShutDown);
+            assert_eq!(ensemble.was_reset(server, client.conn), is_late);
+        }
+    }
+}
+
+#[test]
+fn a_client_that_closes_its_session_after_a_late_event_gets_the_reply() {
+    for servers in [3, 1] {
+        let (mut ensemble, server, mut client) = client_with_event(servers, TIMEOUT * 3 / 5);
+        let replies = ensemble.ask(server, &mut client, &Request::Write(Op::CloseSession));
+        assert_eq!(replies.len(), 1);
+        assert!(!ensemble.was_reset(server, client.conn));
     }
 }
 

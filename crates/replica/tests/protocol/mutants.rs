@@ -21,6 +21,10 @@ const KILLERS: &[(&str, fn())] = &[
         leases::a_silent_client_that_got_a_late_event_is_reset_before_its_session_expires,
     ),
     (
+        "close-cancels-a-reset",
+        leases::a_close_for_another_reason_is_a_reset_after_a_late_event,
+    ),
+    (
         "lagging-import-is-joined",
         apache_checks::servers_that_are_ahead_of_the_import_do_not_join_it,
     ),

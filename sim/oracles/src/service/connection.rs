@@ -43,6 +43,7 @@ pub(super) struct Connection {
     /// Before its last traffic: the server's last step after which no timer was due.
     pub on_time_at: Micros,
     pub is_reset: bool,
+    pub is_closed_by_server: bool,
     pub closed: Option<Micros>,
     /// The client sent something other than valid frames. The rest of its input is ignored.
     pub other_input: Option<OtherInput>,
@@ -147,6 +148,7 @@ impl Connection {
             late_sends: Vec::new(),
             on_time_at: 0,
             is_reset: false,
+            is_closed_by_server: false,
             closed: None,
             other_input: None,
             partial_frame_bytes: 0,
