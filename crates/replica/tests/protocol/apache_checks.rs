@@ -149,6 +149,27 @@ fn an_empty_server_does_not_serve_the_data_of_a_trial() {
     assert_eq!(need(&mut ensemble, 2), Some(Need::Cutover));
 }
 
+#[test]
+fn observers_spread_over_the_followers_in_the_first_term_after_a_cutover() {
+    let (_, old, cutover) = tried_out(1, true);
+    let mut ensemble = Ensemble::start_with_observers(3, 2, STORAGE, 1);
+    ensemble.use_observer_masters();
+    ensemble.set_old_leader_listens(true);
+    (0..5).for_each(|index| ensemble.stop_server(index));
+    for index in 0..5 {
+        *ensemble.disk(index) = MemoryDisk::default();
+        ensemble.set_migrate_from(index);
+        ensemble.start_server(index);
+    }
+    ensemble.advance(TICK / 10);
+    (0..5).for_each(|index| ensemble.send_from_old_leader(index, &old));
+    (0..5).for_each(|index| ensemble.send_from_old_leader(index, &cutover));
+    ensemble.advance(TICK * 10);
+    assert!(ensemble.replicas().all(|it| it.is_serving()));
+    let leader = ensemble.leader();
+    assert_eq!(ensemble.replica(leader).summary().learners.len(), 2);
+}
+
 /// A server that has had a cutover. Also returns what `tried_out` does.
 fn migrated() -> (Ensemble, Vec<u8>, Vec<u8>) {
     let (mut ensemble, old, cutover) = tried_out(1, true);

@@ -48,6 +48,7 @@ pub(super) fn settings(seed: u64) -> Settings {
         has_defaults: lite.has_defaults,
         servers: lite.servers,
         observers: lite.observers,
+        observer_masters: lite.observers > 0 && Rng::new(seed, Stream::Migration, 5).percent(50),
         clients: usize::try_from(clients).expect("few"),
         tick,
         failover_timeout: lite.failover_timeout.map(|_| tick * 2),
