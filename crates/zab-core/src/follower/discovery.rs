@@ -10,6 +10,10 @@ use zk_types::{Epoch, Standing, Zxid, mutant};
 impl Follower {
     /// Sends `FOLLOWERINFO` once all pending writes are durable.
     pub(super) fn send_follower_info(&mut self, cx: &mut Context) {
+        assert!(
+            matches!(self.stage, Stage::Connected),
+            "FOLLOWERINFO opens a link"
+        );
         // Otherwise every new link would add to the write queue of a stalled disk.
         if cx.store.promise_is_settled() && cx.store.log_is_settled() {
             self.stage = Stage::AwaitingEpoch;

@@ -18,6 +18,7 @@ use crate::learners::learner::{Confirmation, Learner, LearnerStage};
 use crate::message::Message;
 use crate::plan::Position;
 use crate::timers::Timer;
+use crate::violation::Violation;
 use alloc::vec::Vec;
 use zk_types::{Bytes, Epoch, Instant, ServerId, Standing, Zxid};
 
@@ -123,15 +124,16 @@ impl Follower {
                 staged,
             } => {
                 learner.staged = staged.map(|(id, _)| id);
-                let position = Position::checked(&segments, base, committed);
-                let is_expected = matches!(learner.stage, LearnerStage::EpochSent);
-                match position.filter(|_| is_expected) {
+                match Position::checked(&segments, base, committed) {
+                    Some(_) if !matches!(learner.stage, LearnerStage::EpochSent) => {
+                        Err(Violation::WrongPhase)
+                    }
                     Some(position) => {
                         learner.progress_at = now;
                         self.synchronise_observer(cx, now, link, position);
                         Ok(())
                     }
-                    None => Err(()),
+                    None => Err(Violation::ImpossiblePosition),
                 }
             }
             Message::SnapWant { id, offset } => {
@@ -147,7 +149,7 @@ impl Follower {
                     let done = learners.on_snap_done(cx, now, link, &position);
                     done.map(|()| self.synchronise_observer(cx, now, link, position))
                 }
-                None => Err(()),
+                None => Err(Violation::ImpossiblePosition),
             },
             Message::Ack { zxid } => self.on_observer_ack(cx, now, link, zxid),
             Message::Pong { round } => {
@@ -165,8 +167,8 @@ impl Follower {
             }
             // An observer that was just promoted.
             Message::HeartbeatAck => Ok(()),
-            Message::App { .. }
-            | Message::History { .. }
+            Message::App { .. } => Err(Violation::WrongPhase),
+            Message::History { .. }
             | Message::Heartbeat { .. }
             | Message::LeaderInfo { .. }
             | Message::Diff
@@ -181,7 +183,7 @@ impl Follower {
             | Message::UpToDate { .. }
             | Message::Readmitted
             | Message::Ping { .. }
-            | Message::SyncDone { .. } => Err(()),
+            | Message::SyncDone { .. } => Err(Violation::WrongRole),
         };
         if result.is_err() {
             cx.note(Note::IllegalMessage { from, what });
@@ -196,9 +198,14 @@ impl Follower {
         link: LinkId,
         accepted: Epoch,
         standing: Standing,
-    ) -> Result<(), ()> {
+    ) -> Result<(), Violation> {
         let epoch = self.epoch;
-        let learner = self.master.learners.by_link.get_mut(&link).ok_or(())?;
+        let learner = self
+            .master
+            .learners
+            .by_link
+            .get_mut(&link)
+            .expect("the link has a learner");
         if !matches!(learner.stage, LearnerStage::Connected) {
             return learner.on_readmitted(epoch, accepted, standing);
         }
@@ -270,8 +277,13 @@ impl Follower {
         now: Instant,
         link: LinkId,
         zxid: Zxid,
-    ) -> Result<(), ()> {
-        let learner = self.master.learners.by_link.get_mut(&link).ok_or(())?;
+    ) -> Result<(), Violation> {
+        let learner = self
+            .master
+            .learners
+            .by_link
+            .get_mut(&link)
+            .expect("the link has a learner");
         let was_synced = learner.is_synced();
         let was_backlogged = learner.is_backlogged(cx);
         learner.on_ack(cx, zxid)?;

@@ -33,6 +33,7 @@ use crate::server_set::ServerSet;
 use crate::setbacks::Event;
 use crate::summary::Phase;
 use crate::timers::Timer;
+use crate::violation::Violation;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use confirm::PendingSync;
@@ -222,7 +223,7 @@ impl Leader {
                 learner.staged = staged.map(|(id, _)| id);
                 match Position::checked(&segments, base, committed) {
                     Some(position) => self.on_ack_epoch(cx, now, link, position, counted),
-                    None => Err(()),
+                    None => Err(Violation::ImpossiblePosition),
                 }
             }
             Message::SnapWant { id, offset } => self
@@ -235,7 +236,7 @@ impl Leader {
                 committed,
             } => match Position::checked(&segments, base, committed) {
                 Some(position) => self.on_snap_done(cx, now, link, position),
-                None => Err(()),
+                None => Err(Violation::ImpossiblePosition),
             },
             Message::Ack { zxid } => self.on_ack(cx, now, link, zxid),
             Message::Pong { round } => self.on_pong(cx, now, link, round),
@@ -257,9 +258,9 @@ impl Leader {
             | Message::UpToDate { .. }
             | Message::Readmitted
             | Message::Ping { .. }
-            | Message::SyncDone { .. } => Err(()),
+            | Message::SyncDone { .. } => Err(Violation::WrongRole),
         };
-        result.unwrap_or_else(|()| {
+        result.unwrap_or_else(|_| {
             if let Some(learner) = self.learners.by_link.get(&link) {
                 cx.note(Note::IllegalMessage {
                     from: learner.server,

@@ -5,6 +5,7 @@ use crate::context::{Context, Next};
 use crate::interface::LinkId;
 use crate::leader::Leader;
 use crate::plan::Position;
+use crate::violation::Violation;
 use alloc::vec::Vec;
 use zk_types::Instant;
 
@@ -38,7 +39,7 @@ impl Leader {
         now: Instant,
         link: LinkId,
         position: Position,
-    ) -> Result<Next, ()> {
+    ) -> Result<Next, Violation> {
         self.learners.on_snap_done(cx, now, link, &position)?;
         Ok(self.synchronise(cx, now, link, position))
     }
