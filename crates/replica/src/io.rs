@@ -100,8 +100,7 @@ pub enum Input<'a> {
         /// The link.
         link: LinkId,
     },
-    /// An [`Output::Disk`] task that has an id completed. With the id [`FreeSpace::TASK`], which
-    /// `wal-fs` uses for a full disk, this is the same as [`Input::DiskFull`].
+    /// An [`Output::Disk`] task that has an id completed.
     DiskDone {
         /// The task.
         id: TaskId,

@@ -16,7 +16,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::rc::Rc;
 use std::sync::{Arc, Mutex, mpsc};
-use wal::{DiskTask, FreeSpace};
+use wal::DiskTask;
 use wal_fs::{DataDirectories, DiskReport, WhenMissing};
 use zab_core::LinkId;
 use zk_types::{Instant, WallTime};
@@ -302,10 +302,7 @@ fn event(input: &Input<'_>, open_links: &BTreeSet<LinkId>) -> Option<Event> {
         Input::Gauges {
             descriptors: (open, limit),
         } => Event::Descriptors(*open, *limit),
-        Input::DiskFull(free) => Event::Disk(DiskReport::Done {
-            id: FreeSpace::TASK,
-            bytes: free.to_bytes(),
-        }),
+        Input::DiskFull(free) => Event::Disk(DiskReport::FreeSpace(*free)),
         Input::PeerKerberos { link, answer } => Event::Kerberos(*link, answer.clone()),
         Input::FileUpdated { outcome, .. } => Event::FileUpdated(outcome.map_err(io::Error::other)),
         Input::Command(command) => Event::Command(*command),

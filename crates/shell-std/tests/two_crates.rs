@@ -111,6 +111,7 @@ fn start_and_lead(data: &Path) -> Result<Replica, Box<dyn Error>> {
         }
         match reports.recv_timeout(crate::support::settings::TIMEOUT)? {
             DiskReport::Done { id, bytes } => step(&mut replica, Input::DiskDone { id, bytes }),
+            DiskReport::FreeSpace(free) => step(&mut replica, Input::DiskFull(free)),
             DiskReport::Full(_, error) | DiskReport::Failed(error) => return Err(error.into()),
         }
     }

@@ -9,14 +9,16 @@ use wal::{Directory, Disk, DiskOp, DiskTask, FreeSpace, Lane, TaskId, VectoredTa
 /// The result of a disk task.
 #[derive(Debug)]
 pub enum DiskReport {
-    /// A task that has an ID is done. Before each [`DiskReport::Full`], the runner also sends this
-    /// report with the reserved ID [`FreeSpace::TASK`] and the encoded free space.
+    /// A task that has an ID is done.
     Done {
         /// The task.
         id: TaskId,
         /// The disk's answer. If there is none, an empty buffer that the next write may reuse.
         bytes: Vec<u8>,
     },
+    /// The free space that a task has found too little, before each [`DiskReport::Full`]. Pass it
+    /// on, so that the log can remove files: as `Input::DiskFull`, or to [`wal::Wal::on_free_space`].
+    FreeSpace(FreeSpace),
     /// A directory has no space for a task. The task is retried, and every failure is reported.
     Full(Directory, DiskError),
     /// A task failed. Its lane has stopped, and the server must stop too.
@@ -134,8 +136,7 @@ impl<D: Disk<Error = DiskError>, R: Fn(DiskReport)> TaskRunner<D, R> {
         if task.lane == Lane::Log {
             free = free.while_log_waits();
         }
-        let (id, bytes) = (FreeSpace::TASK, free.to_bytes());
-        (self.report)(DiskReport::Done { id, bytes });
+        (self.report)(DiskReport::FreeSpace(free));
         (self.report)(DiskReport::Full(directory, error));
     }
 }

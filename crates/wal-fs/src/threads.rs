@@ -261,7 +261,9 @@ mod tests {
         threads.push(wal.poll_task().unwrap());
         match reported.recv().unwrap() {
             DiskReport::Done { id, bytes } => wal.try_on_done(id, bytes).unwrap(),
-            other @ (DiskReport::Full(..) | DiskReport::Failed(_)) => panic!("{other:?}"),
+            other @ (DiskReport::FreeSpace(_) | DiskReport::Full(..) | DiskReport::Failed(_)) => {
+                panic!("{other:?}")
+            }
         }
         assert_eq!(wal.poll_scrubbed(), Some(wal::Scrubbed::Corrupt(file)));
         threads.finish();
@@ -296,7 +298,9 @@ mod tests {
             threads.push(wal.poll_task().unwrap());
             match reported.recv().unwrap() {
                 DiskReport::Done { id, bytes } => wal.try_on_done(id, bytes).unwrap(),
-                other @ (DiskReport::Full(..) | DiskReport::Failed(_)) => panic!("{other:?}"),
+                other @ (DiskReport::FreeSpace(_)
+                | DiskReport::Full(..)
+                | DiskReport::Failed(_)) => panic!("{other:?}"),
             }
             wal.poll_replacement()
         };
@@ -384,14 +388,10 @@ mod tests {
             threads.push(DiskTask { lane, op, id });
             for _ in 0..2 {
                 let free = reported.recv().unwrap();
-                let reports_no_space = |id, bytes: &[u8]| {
-                    let free = wal::FreeSpace::read(bytes).unwrap();
-                    let is_none = free.bytes == 0;
-                    id == wal::FreeSpace::TASK && is_none && free.log_waits == (lane == Lane::Log)
+                let DiskReport::FreeSpace(free) = free else {
+                    panic!("{free:?}");
                 };
-                assert!(
-                    matches!(&free, DiskReport::Done { id, bytes } if reports_no_space(*id, bytes))
-                );
+                assert_eq!((free.bytes, free.log_waits), (0, lane == Lane::Log));
                 let full = reported.recv().unwrap();
                 assert!(
                     matches!(&full, DiskReport::Full(Directory::Log, error) if error.is_lack_of_space())

@@ -1,13 +1,13 @@
 //! The free space of a volume, as reported by the code that runs the log's disk queues (*lanes*).
 
-use crate::{Directory, TaskId};
+use crate::Directory;
 use alloc::vec::Vec;
 
 /// The free space on a directory's volume.
 ///
 /// A disk may return it, encoded, from [`crate::DiskOp::Allocate`] and
-/// [`crate::DiskOp::SyncDirectory`]. A lane that waits for space reports it as the result of
-/// [`FreeSpace::TASK`] after each attempt. Without reports, the log assumes unlimited space.
+/// [`crate::DiskOp::SyncDirectory`]. A lane that waits for space reports it to
+/// [`crate::Wal::on_free_space`] after each attempt. Without reports, the log assumes unlimited space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct FreeSpace {
@@ -22,9 +22,6 @@ pub struct FreeSpace {
 }
 
 impl FreeSpace {
-    /// The reserved task ID for unsolicited reports of free space.
-    pub const TASK: TaskId = TaskId(0);
-
     /// A report that `bytes` are free on the directory's volume.
     pub fn new(directory: Directory, volume: u64, bytes: u64) -> Self {
         FreeSpace {

@@ -232,9 +232,8 @@ impl Server {
                         (free, Lane::Log) => free.while_log_waits(),
                         (free, Lane::Background(_)) => free,
                     };
-                    let free = free.to_bytes();
                     let before = self.wal.clone();
-                    self.wal.try_on_done(FreeSpace::TASK, free).unwrap();
+                    self.wal.on_free_space(free);
                     self.wal
                         .make_room(self.applied.zxid, self.state_bytes + KIB);
                     return format!("{before:?}") != format!("{:?}", self.wal);

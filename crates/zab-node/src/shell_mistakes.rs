@@ -14,9 +14,6 @@ pub enum ShellMistake {
     /// Replies have waited for at least two seconds, and no `ClientSent` has ever come. Only a
     /// replica reports this.
     NoClientSent,
-    /// A `DiskDone` had the id [`wal::FreeSpace::TASK`]. Only a node reports this; a replica treats
-    /// it as `DiskFull`.
-    DiskFullAsDone,
     /// A deadline has been overdue for at least two seconds, over several batches, and no `Timeout`
     /// has ever come.
     NoTimeout,
@@ -32,11 +29,6 @@ impl fmt::Display for ShellMistake {
             ShellMistake::NoClientSent => {
                 "the shell has never passed `ClientSent`, so replies count as unread and will \
                  stop; pass `Input::ClientSent` whenever a socket accepts bytes of a `ClientSend`"
-            }
-            ShellMistake::DiskFullAsDone => {
-                "the disk is full, but the shell passed that as `DiskDone`, so this node will not \
-                 stop for the others to take over; if the id is `FreeSpace::TASK`, decode the \
-                 bytes with `FreeSpace::read`, pass `Input::DiskFull`, and stop on `OutOfSpace`"
             }
             ShellMistake::NoTimeout => {
                 "the shell has never passed `Timeout`, so no timer runs and a silent leader is \

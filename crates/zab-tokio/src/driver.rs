@@ -18,7 +18,7 @@ use std::sync::mpsc::{Receiver, Sender};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 use wal_fs::{DataDirectories, DirectoryError, DiskReport, DiskThreads, FileDisk, WhenMissing};
-use zab_node::{FreeSpace, Input, Instant, LinkId, Node, Output, Role, Settings, StateMachine};
+use zab_node::{Input, Instant, LinkId, Node, Output, Role, Settings, StateMachine};
 
 /// Bounds the time between two flushes of the log and the links.
 const BATCH_EVENTS_MAX: usize = 1_024;
@@ -236,11 +236,7 @@ impl<M: StateMachine<Command: Clone>> Driver<'_, M> {
             }
             Event::Link(LinkEvent::Closed(link)) => self.on_closed(link),
             Event::RuntimeGone => return Err(StopReason::RuntimeGone),
-            Event::Disk(DiskReport::Done { id, bytes }) if id == FreeSpace::TASK => {
-                if let Some(free) = FreeSpace::read(&bytes) {
-                    self.step(Input::DiskFull(free));
-                }
-            }
+            Event::Disk(DiskReport::FreeSpace(free)) => self.step(Input::DiskFull(free)),
             Event::Disk(DiskReport::Done { id, bytes }) => self.step(Input::DiskDone { id, bytes }),
             Event::Disk(DiskReport::Full(_, error)) => {
                 self.disk_notices.notify(Notice::DiskFull(error));

@@ -167,20 +167,17 @@ fn connections_that_end_before_a_write_are_no_mistake() {
 }
 
 #[test]
-fn a_full_disk_stops_a_member_however_it_is_passed() {
+fn a_full_disk_stops_a_member() {
     let free = FreeSpace::new(Directory::Log, 1, 0).while_log_waits();
-    let (id, bytes) = (FreeSpace::TASK, free.to_bytes());
-    for input in [Input::DiskFull(free), Input::DiskDone { id, bytes }] {
-        let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
-        let leader = ensemble.leader();
-        let mut client = connect(&mut ensemble, leader);
-        ensemble.set_hung(Some(leader));
-        ensemble.ask(leader, &mut client, &create("/a", b"", 0));
-        let now = ensemble.now;
-        let server = ensemble.replica(leader);
-        server.step(now, wall(now), input);
-        let outputs: Vec<Output> = std::iter::from_fn(|| server.poll()).collect();
-        let stops = matches!(outputs[..], [Output::OutOfSpace(Directory::Log)]);
-        assert!(stops, "{outputs:?}");
-    }
+    let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
+    let leader = ensemble.leader();
+    let mut client = connect(&mut ensemble, leader);
+    ensemble.set_hung(Some(leader));
+    ensemble.ask(leader, &mut client, &create("/a", b"", 0));
+    let now = ensemble.now;
+    let server = ensemble.replica(leader);
+    server.step(now, wall(now), Input::DiskFull(free));
+    let outputs: Vec<Output> = std::iter::from_fn(|| server.poll()).collect();
+    let stops = matches!(outputs[..], [Output::OutOfSpace(Directory::Log)]);
+    assert!(stops, "{outputs:?}");
 }

@@ -11,8 +11,8 @@ use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::mpsc::{Sender, channel};
 use std::{collections::BTreeMap, env, error::Error, path::Path, thread::spawn, time::Duration};
 use wal_fs::{DataDirectories, DiskReport, DiskThreads, FileDisk, WhenMissing};
-use zab_node::{FreeSpace, RequestId, ServerId, Settings, accepted_link};
 use zab_node::{Input, Instant, LinkId, MemberAddress, Node, Output, PeerPort};
+use zab_node::{RequestId, ServerId, Settings, accepted_link};
 
 /// An event from another thread for the node's thread.
 enum Event {
@@ -98,9 +98,7 @@ fn run(me: u16, home: &Path) -> Result<(), Box<dyn Error>> {
                     clients.insert(id, client);
                     command.map_or(Input::Read { id }, |command| Input::Submit { id, command })
                 }
-                Event::Disk(DiskReport::Done { id, bytes }) if id == FreeSpace::TASK => {
-                    FreeSpace::read(&bytes).map_or(Input::Timeout, Input::DiskFull)
-                }
+                Event::Disk(DiskReport::FreeSpace(free)) => Input::DiskFull(free),
                 Event::Disk(DiskReport::Done { id, bytes }) => Input::DiskDone { id, bytes },
                 Event::Disk(DiskReport::Full(..)) => continue,
                 Event::Disk(DiskReport::Failed(error)) => return Err(error.into()),

@@ -3,10 +3,7 @@
 use crate::map::Map;
 use crate::single::settings;
 use std::time::Duration;
-use zab_node::{
-    Directory, FreeSpace, Input, Instant, LinkId, MemoryDisk, Node, Notice, Output, PeerPort,
-    ShellMistake,
-};
+use zab_node::{Input, Instant, LinkId, MemoryDisk, Node, Notice, Output, PeerPort, ShellMistake};
 
 fn start() -> Node<Map> {
     Node::start(settings(3), &mut MemoryDisk::default(), Instant::ZERO).unwrap()
@@ -85,23 +82,5 @@ fn pauses_and_spurious_timeouts_are_no_mistake() {
         }
         node.step(now, Input::BatchEnd);
     }
-    assert_eq!(mistakes(&mut node), []);
-}
-
-#[test]
-fn a_full_disk_that_is_passed_as_done_is_named_once_and_stops_nothing() {
-    let mut node = start();
-    let free = FreeSpace::new(Directory::Log, 1, 0).while_log_waits();
-    for _ in 0..3 {
-        let (id, bytes) = (FreeSpace::TASK, free.to_bytes());
-        node.step(Instant::ZERO, Input::DiskDone { id, bytes });
-    }
-    assert_eq!(mistakes(&mut node), [ShellMistake::DiskFullAsDone]);
-    assert!(node.next_deadline().is_some());
-    let advice = ShellMistake::DiskFullAsDone.to_string();
-    assert!(advice.contains("pass `Input::DiskFull`"));
-
-    let mut node = start();
-    node.step(Instant::ZERO, Input::DiskFull(free));
     assert_eq!(mistakes(&mut node), []);
 }

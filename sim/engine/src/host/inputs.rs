@@ -13,7 +13,6 @@ use sim_oracles::service::Traffic;
 use sim_oracles::violation::Violation;
 use sim_script::fault::CrashKind;
 use sim_trace::trace::Recorder;
-use wal::FreeSpace;
 
 impl Host {
     /// Queues an event, unless it is addressed to a process that has crashed.
@@ -85,9 +84,7 @@ impl Host {
                 self.log_lacks_space |= free.log_waits;
                 self.out_of_space
                     .take_if(|directory| *directory == free.directory);
-                cx.notes.record(|recorder| {
-                    recorder.disk_completion_received(self.index, FreeSpace::TASK);
-                });
+                cx.notes.record(Recorder::handles_nothing);
                 cx.oracles.on_out_of_space(self.index);
                 self.handle(Input::DiskFull(free), cx)
             }
