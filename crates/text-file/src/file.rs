@@ -1,0 +1,57 @@
+//! Reads whole files, up to a size limit.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+
+/// A list of users grows with the deployment. A bundle of all public CAs has a quarter of a MiB.
+const FILE_MIB_MAX: u64 = 32;
+
+/// Reads a whole file of settings, secrets or certificates.
+///
+/// # Errors
+/// If the file cannot be read, or is larger than 32 MiB.
+pub fn read_file(path: &Path) -> io::Result<Vec<u8>> {
+    read_at_most(path, FILE_MIB_MAX)
+}
+
+/// Reads a whole file. The limit keeps a wrong name, such as that of a log or a device, from filling
+/// the memory.
+///
+/// # Errors
+/// If the file cannot be read, or is larger than `mib_max` MiB.
+pub fn read_at_most(path: &Path, mib_max: u64) -> io::Result<Vec<u8>> {
+    let (file, bytes_max, mut bytes) = (File::open(path)?, mib_max << 20, Vec::new());
+    // Devices and pipes report no size.
+    if file.metadata()?.len() > bytes_max
+        || file.take(bytes_max + 1).read_to_end(&mut bytes)? as u64 > bytes_max
+    {
+        let why = format!(
+            "it is larger than {mib_max} MiB, the limit for such a file; check that it is the right file"
+        );
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
+    }
+    Ok(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_may_reach_the_limit_but_not_exceed_it() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        file.as_file().set_len(1 << 20).unwrap();
+        assert_eq!(read_at_most(file.path(), 1).unwrap().len(), 1 << 20);
+        file.as_file().set_len((1 << 20) + 1).unwrap();
+        let error = read_at_most(file.path(), 1).unwrap_err();
+        assert!(error.to_string().contains("larger than 1 MiB"), "{error}");
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn a_device_without_an_end_is_refused() {
+        let error = read_file(Path::new("/dev/zero")).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::FileTooLarge);
+    }
+}
