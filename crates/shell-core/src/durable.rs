@@ -3,12 +3,11 @@
 use std::fs::{self, OpenOptions, Permissions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Replaces a file atomically and durably.
 pub fn replace(path: &Path, bytes: &[u8], permissions: &Permissions) -> io::Result<()> {
-    let mut temporary = path.as_os_str().to_owned();
-    temporary.push(".tmp");
+    let temporary = temporary_of(path);
     // What a crash has left may be read-only. If it cannot be removed, opening it says why.
     let _ = fs::remove_file(&temporary);
     let mut options = OpenOptions::new();
@@ -19,6 +18,11 @@ pub fn replace(path: &Path, bytes: &[u8], permissions: &Permissions) -> io::Resu
     file.sync_all()?;
     fs::rename(&temporary, path)?;
     sync_directory_of(path)
+}
+
+/// The file that [`replace`] writes before it renames it to `path`.
+pub fn temporary_of(path: &Path) -> PathBuf {
+    path.with_added_extension("tmp")
 }
 
 /// Whether the name exists as a link, pipe, device or directory. A rename would replace the name

@@ -5,10 +5,11 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     Issuer, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256,
 };
+use shell_core::durable;
 use shell_std::Clock;
-use std::fs::{self, OpenOptions};
+use std::fs::{self, Permissions};
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use time::{Duration, OffsetDateTime};
 
@@ -95,7 +96,7 @@ fn check_names(
             return Err(CertsError::NameTaken((*name).to_owned()));
         }
         let path = directory.join(file);
-        for path in [temporary(&path), path] {
+        for path in [durable::temporary_of(&path), path] {
             check_file(&path).map_err(|source| CertsError::File { path, source })?;
         }
     }
@@ -113,7 +114,7 @@ fn check_hosts(names: &[&str]) -> Result<(), CertsError> {
 }
 
 fn check_file(path: &Path) -> io::Result<()> {
-    let why = if zoo_cfg::dynamic_config::is_special(path) {
+    let why = if durable::is_special(path) {
         "it is not a regular file; remove it, or choose another directory"
     } else if path.file_name().is_some_and(|it| it.len() > FILE_NAME_MAX) {
         "the file name is too long; choose a shorter name"
@@ -129,12 +130,6 @@ fn server_file(name: &str) -> String {
 
 fn client_file(name: &str) -> String {
     name.replace('/', "-") + ".pem"
-}
-
-fn temporary(path: &Path) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(".new");
-    name.into()
 }
 
 fn next_steps(made: &[PathBuf], server: &Path, client: &Path, authority: &Path) -> String {
@@ -188,7 +183,7 @@ impl Authority {
             })?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 let key = new_key();
-                write_secret(&path, &key.serialize_pem()).map_err(failed(&path))?;
+                write_file(&path, &key.serialize_pem(), SECRET).map_err(failed(&path))?;
                 key
             }
             Err(error) => return Err(failed(&path)(error)),
@@ -205,7 +200,7 @@ impl Authority {
         if !path.exists() {
             let certificate = authority.params.self_signed(&authority.key);
             let certificate = certificate.expect("its own settings make a certificate");
-            fs::write(&path, certificate.pem()).map_err(failed(&path))?;
+            write_file(&path, &certificate.pem(), PUBLIC).map_err(failed(&path))?;
         }
         Ok(authority)
     }
@@ -255,7 +250,7 @@ impl Authority {
         let certificate = certificate.expect("its names were checked");
         let path = self.directory.join(file);
         let text = key.serialize_pem() + &certificate.pem();
-        match write_secret(&path, &text) {
+        match write_file(&path, &text, SECRET) {
             Ok(()) => Ok(path),
             Err(source) => Err(CertsError::File { path, source }),
         }
@@ -280,16 +275,15 @@ fn params(name: &str, days: u32) -> CertificateParams {
     params
 }
 
-/// Replaces a file by a rename: a running server never reads half a certificate.
-fn write_secret(path: &Path, text: &str) -> io::Result<()> {
+/// A running server never reads half a certificate, and a power cut leaves no empty key.
+fn write_file(path: &Path, text: &str, mode: u32) -> io::Result<()> {
     check_file(path)?;
-    let new = temporary(path);
-    let mut options = OpenOptions::new();
-    let options = options.write(true).create(true).truncate(true).mode(0o600);
-    options.open(&new)?.write_all(text.as_bytes())?;
-    fs::rename(&new, path)
+    durable::replace(path, text.as_bytes(), &Permissions::from_mode(mode))
 }
 
+/// The mode of a file with a private key.
+const SECRET: u32 = 0o600;
+const PUBLIC: u32 = 0o644;
 const AUTHORITY_DAYS: u32 = 3_650;
 const AUTHORITY_FILE: &str = "authority.pem";
 /// The limit of common file systems, in bytes.

@@ -4,6 +4,7 @@ use crate::support::{Process, TestDir, free_ports, run};
 use std::fs;
 use std::io::Write;
 use std::net::TcpStream;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use vivarium_client::tls::{Password, Store, TlsOptions};
 use vivarium_client::{Acl, Client, ConnectSettings, ConnectionState, CreateMode, Tls};
@@ -265,7 +266,7 @@ fn certs_changes_no_file_if_it_refuses_a_name() {
     let folder = home.path().display().to_string();
     assert_eq!(run(&["certs", &folder, "zk1", "zk1"]).0, Some(0));
     std::os::unix::fs::symlink("elsewhere", home.path().join("link.pem")).unwrap();
-    fs::create_dir(home.path().join("blocked.pem.new")).unwrap();
+    fs::create_dir(home.path().join("blocked.pem.tmp")).unwrap();
     let first = || fs::read(home.path().join("zk1.pem")).unwrap();
     let before = first();
     for (names, why) in [
@@ -280,6 +281,30 @@ fn certs_changes_no_file_if_it_refuses_a_name() {
         let (code, _, error) = run(&[&["certs", &folder, "zk1"], names].concat());
         assert!(code != Some(0) && error.contains(why), "{names:?}: {error}");
         assert_eq!(first(), before, "{names:?}");
+    }
+}
+
+/// A process cannot observe another's syncs. That the leftovers vanish shows that each file was
+/// written by `durable::replace`, which syncs.
+#[test]
+fn certs_replaces_every_file_durably() {
+    let home = TestDir::new();
+    let files = [
+        ("authority.key", 0o600),
+        ("authority.pem", 0o644),
+        ("zk1.pem", 0o600),
+        ("client.pem", 0o600),
+    ];
+    let leftover = |name| shell_core::durable::temporary_of(&home.path().join(name));
+    for (name, _) in files {
+        fs::write(leftover(name), "left by a power cut").unwrap();
+    }
+    let folder = home.path().display().to_string();
+    assert_eq!(run(&["certs", &folder, "zk1"]).0, Some(0));
+    for (name, mode) in files {
+        assert!(!leftover(name).exists(), "{name}");
+        let permissions = fs::metadata(home.path().join(name)).unwrap().permissions();
+        assert_eq!(permissions.mode() & 0o777, mode, "{name}");
     }
 }
 
