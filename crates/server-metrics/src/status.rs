@@ -4,6 +4,7 @@
 //! people.
 
 mod availability;
+mod columns;
 mod ensemble;
 mod meter;
 mod shortage;
@@ -11,6 +12,7 @@ mod top;
 pub mod wire;
 
 pub use availability::{Availability, Reason};
+pub use columns::aligned;
 pub use ensemble::{
     ENSEMBLE_QUERY, Election, EnsembleReport, EnsembleView, MemberRole, MemberStatus, MemberView,
     client_address,

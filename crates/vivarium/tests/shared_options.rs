@@ -91,6 +91,18 @@ fn members_and_migrate_print_json() {
 }
 
 #[test]
+fn migrate_status_keeps_a_long_address_apart_from_the_next_column() {
+    let machines = ensemble(&lines::<1>());
+    // Leading zeros make the address as long as a name in Kubernetes.
+    let server = machines[0].address().replace(':', ":00000000000000000000");
+    let (code, out, error) = run(&["migrate", "status", "-s", &server, "--old", &server]);
+    assert_eq!(code, Some(0), "{error}");
+    for next in ["serves its own data", "0x"] {
+        assert!(out.contains(&format!("\n{server}  {next}")), "{out}");
+    }
+}
+
+#[test]
 fn completions_and_man_pages_know_the_shared_options() {
     for shell in ["bash", "zsh", "fish"] {
         let (code, script, _) = run(&["completions", shell]);

@@ -5,10 +5,9 @@ use super::status::Status;
 use super::{Input, Output};
 use alloc::borrow::ToOwned;
 use alloc::collections::{BTreeMap, VecDeque};
-use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use server_metrics::status::{EnsembleView, MemberRole, MemberView, client_address};
+use server_metrics::status::{EnsembleView, MemberRole, MemberView, aligned, client_address};
 use zk_types::{Member, Membership, PeerRole, ServerId};
 
 /// One row of `members list`.
@@ -186,11 +185,9 @@ fn row_of(member: &MemberView) -> ListedMember {
 
 /// The text of `members list`.
 pub fn table(rows: &[ListedMember]) -> String {
-    let line = |[id, role, mode, behind, address]: [&str; 5]| {
-        format!("{id:<8}{role:<13}{mode:<12}{behind:<9}{address}\n")
-    };
+    let line = |cells: [&str; 5]| Vec::from(cells.map(str::to_owned));
     let newest = rows.iter().filter_map(|row| row.zxid).max();
-    let mut text = line(["SERVER", "ROLE", "MODE", "BEHIND", "ADDRESS"]);
+    let mut lines = Vec::from([line(["SERVER", "ROLE", "MODE", "BEHIND", "ADDRESS"])]);
     for row in rows {
         let behind = match (row.behind, row.zxid.zip(newest)) {
             (Some(behind), _) => behind.to_string(),
@@ -205,7 +202,7 @@ pub fn table(rows: &[ListedMember]) -> String {
         } else {
             &row.mode
         };
-        text += &line([&id, &role, mode, &behind, &row.address]);
+        lines.push(line([&id, &role, mode, &behind, &row.address]));
     }
-    text
+    aligned(&lines).join("\n") + "\n"
 }

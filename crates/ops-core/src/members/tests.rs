@@ -32,6 +32,24 @@ fn removal(id: &str, version: Option<i64>) -> Output {
 }
 
 #[test]
+fn long_cells_of_the_list_stay_apart() {
+    let row = super::ListedMember {
+        id: zk_types::ServerId(1_234_567_890),
+        role: zk_types::PeerRole::Participant,
+        mode: "unreachable".to_owned(),
+        zxid: None,
+        behind: Some(1_000_000_000),
+        version: None,
+        address: "a:3".to_owned(),
+    };
+    assert_eq!(
+        super::table(&[row]),
+        "SERVER      ROLE         MODE          BEHIND      ADDRESS\n\
+         1234567890  participant  disconnected  1000000000  a:3\n"
+    );
+}
+
+#[test]
 fn a_member_without_a_client_port_is_not_listed_as_down() {
     let mut members = started(&Command::List);
     let view = answer(&mut members, "server.1=a:1:2\nserver.2=b:1:2;3");
@@ -39,9 +57,9 @@ fn a_member_without_a_client_port_is_not_listed_as_down() {
     // Apache closes the connection.
     let status = feed(&mut members, 0, failed());
     assert_eq!(status, Some(Output::AskStatus("b:3".to_owned())));
-    let table = "SERVER  ROLE         MODE        BEHIND   ADDRESS\n\
-                 1       participant  not known            a:1:2\n\
-                 2       participant  down                 b:3\n";
+    let table = "SERVER  ROLE         MODE       BEHIND  ADDRESS\n\
+                 1       participant  not known          a:1:2\n\
+                 2       participant  down               b:3\n";
     let finished = Output::Finished(Ok(table.to_owned()));
     assert_eq!(feed(&mut members, 0, failed()), Some(finished));
 }

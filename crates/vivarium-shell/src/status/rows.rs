@@ -1,11 +1,11 @@
 //! The rows of `status`, as a table and as JSON.
 
 use super::Status;
-use crate::table::{aligned, printable};
+use crate::table::printable;
 use serde_json::{Value, json};
 use server_metrics::decimal;
 use server_metrics::status::{
-    Availability, EnsembleReport, EnsembleView, MemberRole, MemberView, MemoryShortage,
+    Availability, EnsembleReport, EnsembleView, MemberRole, MemberView, MemoryShortage, aligned,
 };
 use zk_types::ServerId;
 

@@ -1,7 +1,7 @@
 //! One view of `top` as text.
 
-use crate::table::{aligned, printable};
-use server_metrics::status::{SessionLoad, Top};
+use crate::table::printable;
+use server_metrics::status::{SessionLoad, Top, aligned};
 use std::cmp::Reverse;
 
 /// Rows per table if the output is not a terminal.

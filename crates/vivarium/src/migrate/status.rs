@@ -5,6 +5,7 @@ use super::{ask, concurrently};
 use crate::cli::MigrateArguments;
 use ops_core::finish::{HOW_TO_COMPARE, NewServer, OldServer, Setting, Settings, Stage};
 use serde_json::{Value, json};
+use server_metrics::status::aligned;
 use vivarium_shell::Transport;
 use vivarium_shell::four_letter::servers;
 
@@ -31,27 +32,41 @@ fn query(
 
 pub(super) fn table(arguments: &MigrateArguments, transport: &Transport) -> String {
     let (new, old) = query(arguments, transport);
-    let mut text = format!("{:<28}STAGE\n", "NEW SERVER");
-    for (server, new) in &new {
+    let mut text = new_table(&new);
+    if arguments.old.is_some() {
+        text += &format!("\n{}", old_table(old));
+    }
+    text + &notes(&new)
+}
+
+fn new_table(new: &States<NewServer>) -> String {
+    let mut rows = vec![["NEW SERVER", "STAGE"].map(str::to_owned).to_vec()];
+    for (server, new) in new {
         let stage = match new {
             Ok(new) => describe(new.stage),
             Err(why) => format!("does not serve: {why}"),
         };
-        text += &format!("{server:<28}{stage}\n");
+        rows.push(vec![server.clone(), stage]);
     }
-    if arguments.old.is_some() {
-        text += &format!("\n{:<28}{:<16}CLIENTS\n", "OLD SERVER", "ZXID");
-    }
+    aligned(&rows).join("\n") + "\n"
+}
+
+fn old_table(old: States<OldServer>) -> String {
+    let mut rows = vec![
+        ["OLD SERVER", "ZXID", "CLIENTS"]
+            .map(str::to_owned)
+            .to_vec(),
+    ];
     for (server, old) in old {
-        text += &match old {
+        rows.push(match old {
             Ok(old) => {
-                let (zxid, addresses) = (format!("{:#x}", old.zxid), old.addresses.join(" "));
-                format!("{server:<28}{zxid:<16}{} {addresses}\n", old.clients)
+                let clients = format!("{} {}", old.clients, old.addresses.join(" "));
+                vec![server, format!("{:#x}", old.zxid), clients]
             }
-            Err(why) => format!("{server:<28}not available: {why}\n"),
-        };
+            Err(why) => vec![server, format!("not available: {why}")],
+        });
     }
-    text + &notes(&new)
+    aligned(&rows).join("\n") + "\n"
 }
 
 /// What follows from the new servers' states, in a paragraph each.
