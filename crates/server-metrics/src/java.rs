@@ -16,23 +16,15 @@ pub fn decimal(number: u64, decimals: u32) -> String {
     text
 }
 
-/// A time as `Sun Nov 22 04:26:49 UTC 2026`.
-pub(crate) fn java_date(at: WallTime) -> String {
+/// A time as Java prints a `Date`: `Sun Nov 22 04:26:49 UTC 2026`. It is `<NA>` outside the years
+/// -9999 to 9999.
+pub fn java_date(at: WallTime) -> String {
     let Ok(date) = OffsetDateTime::from_unix_timestamp(at.0.div_euclid(1_000)) else {
         return String::from("<NA>");
     };
-    let weekday = format!("{}", date.weekday());
-    let month = format!("{}", date.month());
-    format!(
-        "{} {} {:02} {:02}:{:02}:{:02} UTC {}",
-        &weekday[..3],
-        &month[..3],
-        date.day(),
-        date.hour(),
-        date.minute(),
-        date.second(),
-        date.year()
-    )
+    let (weekday, month, day, year) = (date.weekday(), date.month(), date.day(), date.year());
+    let (hour, minute, second) = date.time().as_hms();
+    format!("{weekday:.3} {month:.3} {day:02} {hour:02}:{minute:02}:{second:02} UTC {year}")
 }
 
 #[cfg(test)]
@@ -50,9 +42,15 @@ mod tests {
 
     #[test]
     fn dates_are_those_of_java() {
-        assert_eq!(
-            java_date(WallTime(1_795_321_609_000)),
-            "Sun Nov 22 04:26:49 UTC 2026"
-        );
+        for (millis, java) in [
+            (i64::MAX, "<NA>"),
+            (0, "Thu Jan 01 00:00:00 UTC 1970"),
+            (-1, "Wed Dec 31 23:59:59 UTC 1969"),
+            (951_782_400_000, "Tue Feb 29 00:00:00 UTC 2000"),
+            (1_795_321_609_000, "Sun Nov 22 04:26:49 UTC 2026"),
+            (4_107_542_399_999, "Sun Feb 28 23:59:59 UTC 2100"),
+        ] {
+            assert_eq!(java_date(WallTime(millis)), java);
+        }
     }
 }

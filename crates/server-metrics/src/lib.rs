@@ -23,7 +23,7 @@ pub use counts::{
     Answers, ClientCounts, EnsembleCounts, Fired, Latency, LeaderCounts, OrderCounts, Sizes,
     StateCounts, whole_ms,
 };
-pub use java::decimal;
+pub use java::{decimal, java_date};
 pub use metric::{Distribution, Metric, MetricValue};
 pub use namespaces::Namespaces;
 pub use pipeline::Pipeline;

@@ -1,65 +1,47 @@
 //! Reads times, durations and sizes as people type them, and as Vivarium prints them.
 
 use std::time::Duration;
-use time::format_description::parse_borrowed;
-use time::format_description::well_known::{Iso8601, Rfc2822};
-use time::{OffsetDateTime, PrimitiveDateTime};
+use time::OffsetDateTime;
+use time::format_description::parse_owned;
+use time::parsing::Parsed;
 use zk_types::WallTime;
 
-/// Parses ISO 8601, RFC 2822, or a date as Java prints it. A time without a zone is in UTC. Names
-/// of other zones are ambiguous, and so are refused.
+/// Seconds and their fraction are optional.
+const CLOCK: &str = "[hour]:[minute][optional [:[second][optional [[first [.] [,]][subsecond]]]]]";
+/// `Z`, `UTC`, `GMT`, an offset, both as in `GMT+01:00`, or nothing.
+const ZONE: &str = "[optional [ ]][first [Z] [[optional [[first [UTC] [GMT]]]]\
+                    [optional [[offset_hour sign:mandatory][optional [[optional [:]][offset_minute]]]]]]]";
+const WEEKDAY: &str = "[weekday repr:short case_sensitive:false]";
+const MONTH: &str = "[month repr:short case_sensitive:false]";
+
+/// Parses a time as in RFC 3339, as Java prints it, or as in an HTTP header. A time without a zone
+/// is in UTC. Names of other zones are ambiguous, and so are refused.
 ///
 /// # Errors
 /// What was expected.
 pub fn time(text: &str) -> Result<WallTime, &'static str> {
-    let text = text.trim().to_uppercase();
-    let parsed = iso(&text).or_else(|| java(&text));
-    let parsed = parsed.or_else(|| {
-        OffsetDateTime::parse(&text, &Rfc2822)
-            .ok()
-            .filter(|_| has_plain_zone(&text))
-    });
-    let millis =
-        parsed.and_then(|at| i64::try_from(at.unix_timestamp_nanos().div_euclid(1_000_000)).ok());
-    millis
-        .map(WallTime)
+    let words: Vec<&str> = text.split_whitespace().collect();
+    let text = words.join(" ").to_uppercase();
+    let forms = [
+        format!("[year]-[month]-[day][first [T] [ ]]{CLOCK}{ZONE}"),
+        format!("{WEEKDAY} {MONTH} [day padding:none] {CLOCK}{ZONE} [year]"),
+        format!("{WEEKDAY}, [day padding:none] {MONTH} [year] {CLOCK}{ZONE}"),
+    ];
+    (forms.iter())
+        .find_map(|form| time_in_form(&text, form))
         .ok_or("expected a time such as 2026-11-22T05:26:49+01:00 or '2026-11-22 04:26:49 UTC'")
 }
 
-fn iso(text: &str) -> Option<OffsetDateTime> {
-    let (date, rest) = text.split_once(['T', ' '])?;
-    let rest = rest
-        .replace(' ', "")
-        .replace("GMT", "UTC")
-        .replace("UTC+", "+")
-        .replace("UTC-", "-")
-        .replace("UTC", "Z");
-    // ISO 8601 does not allow an offset without a colon after a time with one, but `date` prints
-    // that.
-    let rest = match rest.rfind(['+', '-']).map(|at| rest.split_at(at)) {
-        Some((time, offset)) if offset.len() == 5 && time.contains(':') => {
-            format!("{time}{}:{}", offset.get(..3)?, offset.get(3..)?)
-        }
-        Some(_) => rest,
-        None => format!("{}Z", rest.strip_suffix('Z').unwrap_or(&rest)),
+fn time_in_form(text: &str, form: &str) -> Option<WallTime> {
+    let form = parse_owned::<2>(form).expect("the form is valid");
+    let mut parsed = Parsed::new().with_offset_hour(0)?;
+    let [] = parsed.parse_item(text.as_bytes(), &form).ok()? else {
+        return None;
     };
-    OffsetDateTime::parse(&format!("{date}T{rest}"), &Iso8601::DEFAULT).ok()
-}
-
-fn java(text: &str) -> Option<OffsetDateTime> {
-    let format = "[weekday repr:short case_sensitive:false] [month repr:short case_sensitive:false] [day padding:none] \
-                  [hour]:[minute]:[second] UTC [year]";
-    let format = parse_borrowed::<2>(format).expect("the format is valid");
-    let text = text
-        .split_whitespace()
-        .collect::<Vec<_>>()
-        .join(" ")
-        .replace("GMT", "UTC");
-    Some(PrimitiveDateTime::parse(&text, &format).ok()?.assume_utc())
-}
-
-fn has_plain_zone(text: &str) -> bool {
-    text.ends_with("GMT") || text.ends_with(|last: char| last.is_ascii_digit())
+    let nanos = OffsetDateTime::try_from(parsed)
+        .ok()?
+        .unix_timestamp_nanos();
+    nanos.div_euclid(1_000_000).try_into().ok().map(WallTime)
 }
 
 /// Parses a duration such as `500ms`, `1.5h` or `1m 30s`. A bare number has the unit `bare`.
@@ -106,8 +88,9 @@ mod tests {
         for text in [
             format!("{}", date.iso()),
             format!("{}", date.log()),
-            format!("{}", date.java()),
-            format!("{}", date.http()),
+            server_metrics::java_date(WallTime(AT)),
+            // The `Date` header of the admin server.
+            "Sun, 22 Nov 2026 04:26:49 GMT".to_owned(),
         ] {
             assert_eq!(time(&text), Ok(WallTime(AT)), "{text}");
         }
@@ -122,6 +105,12 @@ mod tests {
             ("2026-11-22 05:26:49 +0100", 0),
             ("2026-11-22 05:26:49 GMT+01:00", 0),
             ("2026-11-22 04:26:49 UTC", 0),
+            ("2026-11-22T05:26:49+01:00", 0),
+            ("2026-11-22T03:56:49-00:30", 0),
+            ("2026-11-22 05:26:49 +01", 0),
+            ("2026-11-22 04:26:49", 0),
+            ("Sun, 22 Nov 2026 05:26:49 +0100", 0),
+            ("Mon Nov  2 04:26:49 GMT 2026", -20 * 86_400_000),
             ("2026-11-22T04:26Z", -49_000),
             ("2026-11-22 04:26:49.007", 7),
             ("2026-11-22 04:26:49,007", 7),
@@ -135,6 +124,9 @@ mod tests {
             "2026-11-22 04:26:49.",
             "2026-11-22 04:26:49.007 CET",
             "Sun Nov 22 04:26:49 CST 2026",
+            "Sun, 22 Nov 2026 04:26:49 EST",
+            "2026-11-22T04:26:49+99:00",
+            "2026-11-22T04:26:49+01:60",
             "2026-11-22T04:26:49Zulu",
             "2026-11-22T04:26:49+1é0",
         ] {

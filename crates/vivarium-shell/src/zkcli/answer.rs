@@ -3,9 +3,9 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
+use server_metrics::java_date;
 use std::fmt::Write;
 use vivarium_client::{Acl, Perms, Stat};
-use vivarium_log::Date;
 
 /// The result of a command.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -62,16 +62,15 @@ impl Answer {
 
 /// A Stat as zkCli shows it.
 pub fn stat_text(stat: &Stat) -> String {
-    let (ctime, mtime) = (Date::of(stat.ctime), Date::of(stat.mtime));
     let mut text = String::new();
     let mut line = |name: &str, value: &dyn std::fmt::Display| {
         let end = if name == "numChildren" { "" } else { "\n" };
         write!(text, "{name} = {value}{end}").expect("writing to a string cannot fail");
     };
     line("cZxid", &stat.czxid);
-    line("ctime", &ctime.java());
+    line("ctime", &java_date(stat.ctime));
     line("mZxid", &stat.mzxid);
-    line("mtime", &mtime.java());
+    line("mtime", &java_date(stat.mtime));
     line("pZxid", &stat.pzxid);
     line("cversion", &stat.cversion);
     line("dataVersion", &stat.version);
