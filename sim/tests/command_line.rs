@@ -281,3 +281,13 @@ fn a_wrong_reply_fails_a_delayed_run_and_is_only_listed_by_shipped() {
     let (out, _) = simulate("shipped replies.zks", 0);
     assert!(out.contains("Differs: replies.zks: line 4"), "{out}");
 }
+
+#[test]
+fn the_player_for_real_servers_refuses_an_unknown_flag() {
+    let mut player = Command::new(env!("CARGO_BIN_EXE_real"));
+    let output = player.args(["--apach", "evidence.json"]).output();
+    let output = output.expect("the binary starts");
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{error}");
+    assert!(error.contains("unexpected argument '--apach'"), "{error}");
+}

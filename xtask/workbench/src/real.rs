@@ -109,7 +109,11 @@ pub(crate) fn range(text: &str) -> Result<Range<u64>> {
 /// The command that repeats the scenario.
 fn rerun_command(options: &Options, scenario: &Scenario) -> String {
     let mut invocation = match scenario {
-        Scenario::File(file) => format!("cargo xtask simulate real {}", file.display()),
+        Scenario::File(file) => {
+            let file = file.to_string_lossy();
+            let file = shlex::try_quote(&file).expect("a path has no NUL");
+            format!("cargo xtask simulate real {file}")
+        }
         Scenario::Seed(seed) => format!("cargo xtask simulate real --seeds {seed}..{}", seed + 1),
     };
     if options.apache {
@@ -129,9 +133,12 @@ fn play(
 ) -> Result<u8> {
     let mut invocation = Command::new(player);
     invocation.stdin(Stdio::null());
-    match scenario {
-        Scenario::File(file) => invocation.arg(file),
-        Scenario::Seed(seed) => invocation.args(["--seed", &seed.to_string()]),
+    let spawn = |mut invocation: Command| {
+        match scenario {
+            Scenario::File(file) => invocation.arg("--").arg(file),
+            Scenario::Seed(seed) => invocation.args(["--seed", &seed.to_string()]),
+        };
+        invocation.spawn().context("cannot start the player")
     };
     if !options.json {
         println!("== {}", rerun_command(options, scenario));
@@ -149,13 +156,13 @@ fn play(
     let is_saved_evidence =
         matches!(scenario, Scenario::File(file) if file.extension().is_some_and(|is| is == "json"));
     if is_saved_evidence {
-        return exit_code(invocation.spawn().context("cannot start the player")?);
+        return exit_code(spawn(invocation)?);
     }
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     invocation
         .arg("--stage")
         .arg(listener.local_addr()?.to_string());
-    let mut child = invocation.spawn().context("cannot start the player")?;
+    let mut child = spawn(invocation)?;
     let Some(socket) = accept(&listener, &mut child)? else {
         return exit_code(child);
     };

@@ -11,32 +11,61 @@ mod runner;
 
 use self::launcher::Launcher;
 use self::runner::Runner;
+use clap::Parser;
 use serde_json::json;
 use sim::real::{Evidence, Finding, Plan, Target, check};
 use sim::{Options, Profile, Scenario, Verdict};
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+/// Runs a scenario against real servers, or checks saved evidence.
+#[derive(Parser)]
+#[command(name = "real")]
 struct Arguments {
     /// A scenario, or saved evidence.
-    file: PathBuf,
+    #[arg(required_unless_present = "seed")]
+    file: Option<PathBuf>,
     /// Run this seed's script instead of a scenario.
+    #[arg(long, conflicts_with = "file", requires = "launcher")]
     seed: Option<u64>,
-    target: Target,
-    /// The launcher's address; `None` to check saved evidence.
+    /// The servers are Apache's.
+    #[arg(long = "apache")]
+    is_apache: bool,
+    /// The launcher's address. Without it, the file is saved evidence.
+    #[arg(long = "stage")]
     launcher: Option<String>,
+    /// Stretch every time by this factor.
+    #[arg(long, default_value_t = 1)]
     slower: u64,
+    /// Print the result as JSON.
+    #[arg(long = "json")]
     is_json: bool,
     /// Where to keep the evidence.
+    #[arg(long, allow_hyphen_values = true)]
     evidence: Option<PathBuf>,
+}
+
+impl Arguments {
+    /// Empty for a seed.
+    fn file(&self) -> &Path {
+        self.file.as_deref().unwrap_or(Path::new(""))
+    }
+
+    fn target(&self) -> Target {
+        if self.is_apache {
+            Target::Apache
+        } else {
+            Target::Vivarium
+        }
+    }
 }
 
 #[expect(clippy::print_stderr, reason = "like the errors of invalid options")]
 fn main() -> ExitCode {
-    let input = parse(std::env::args().skip(1)).and_then(|it| Ok((scenario(&it)?, it)));
-    let (scenario, arguments) = match input {
-        Ok(input) => input,
+    let arguments = Arguments::parse();
+    let scenario = match scenario(&arguments) {
+        Ok(scenario) => scenario,
         Err(error) => {
             eprintln!("error: {error}");
             return ExitCode::from(2);
@@ -46,7 +75,7 @@ fn main() -> ExitCode {
         .as_ref()
         .is_some_and(|it| !it.expected_lines.is_empty())
     {
-        let name = arguments.file.display();
+        let name = arguments.file().display();
         eprintln!(
             "warning: {name}: expected lines are not checked on real servers, only stated replies \
              and the rules"
@@ -65,46 +94,13 @@ fn main() -> ExitCode {
 fn scenario(arguments: &Arguments) -> Result<Option<Scenario>, String> {
     let is_scenario = arguments.launcher.is_some() && arguments.seed.is_none();
     is_scenario
-        .then(|| sim::read_scenario(&arguments.file))
+        .then(|| sim::read_scenario(arguments.file()))
         .transpose()
-}
-
-fn parse(mut words: impl Iterator<Item = String>) -> Result<Arguments, String> {
-    let mut arguments = Arguments {
-        file: PathBuf::new(),
-        seed: None,
-        target: Target::Vivarium,
-        launcher: None,
-        slower: 1,
-        is_json: false,
-        evidence: None,
-    };
-    while let Some(word) = words.next() {
-        let mut value = || words.next().ok_or_else(|| format!("{word} needs a value"));
-        match word.as_str() {
-            "--apache" => arguments.target = Target::Apache,
-            "--json" => arguments.is_json = true,
-            "--stage" => arguments.launcher = Some(value()?),
-            "--slower" => {
-                let times = value()?;
-                let slower = times.parse().map_err(|error| format!("{times}: {error}"));
-                arguments.slower = slower?;
-            }
-            "--seed" => {
-                let seed = value()?;
-                let number = seed.parse().map_err(|error| format!("{seed}: {error}"));
-                arguments.seed = Some(number?);
-            }
-            "--evidence" => arguments.evidence = Some(value()?.into()),
-            _ => arguments.file = word.into(),
-        }
-    }
-    Ok(arguments)
 }
 
 fn run(arguments: &Arguments, scenario: Option<&Scenario>) -> Result<Verdict, String> {
     let Some(launcher) = &arguments.launcher else {
-        let name = arguments.file.display();
+        let name = arguments.file().display();
         let evidence: Evidence =
             serde_json::from_str(&text(arguments)?).map_err(|error| format!("{name}: {error}"))?;
         return Ok(print_finding(arguments, &check(&evidence), &[]));
@@ -114,7 +110,7 @@ fn run(arguments: &Arguments, scenario: Option<&Scenario>) -> Result<Verdict, St
     let is_verbose = !arguments.is_json;
     let runner = Runner::new(
         plan,
-        arguments.target,
+        arguments.target(),
         Launcher::connect(launcher)?,
         is_verbose,
     )?;
@@ -132,8 +128,8 @@ fn run(arguments: &Arguments, scenario: Option<&Scenario>) -> Result<Verdict, St
 }
 
 fn text(arguments: &Arguments) -> Result<String, String> {
-    let name = arguments.file.display();
-    fs::read_to_string(&arguments.file).map_err(|error| format!("{name}: {error}"))
+    let name = arguments.file().display();
+    fs::read_to_string(arguments.file()).map_err(|error| format!("{name}: {error}"))
 }
 
 fn plan(arguments: &Arguments, scenario: Option<&Scenario>) -> Result<Plan, String> {
@@ -145,7 +141,7 @@ fn plan(arguments: &Arguments, scenario: Option<&Scenario>) -> Result<Plan, Stri
         let (_, script) = sim::record(&options);
         return Ok(Plan::of_run(&script, arguments.slower));
     };
-    let name = arguments.file.display();
+    let name = arguments.file().display();
     Plan::of(scenario, arguments.slower).map_err(|refused| {
         let lines = refused.iter().map(|line| format!("\n  {line}"));
         let lines = lines.collect::<String>();
@@ -157,9 +153,9 @@ fn print_finding(arguments: &Arguments, finding: &Finding, milder: &[String]) ->
     let (rule, seen) = finding.violation.clone().unzip();
     if arguments.is_json {
         let object = json!({
-            "scenario": arguments.file,
+            "scenario": arguments.file(),
             "seed": arguments.seed,
-            "target": arguments.target,
+            "target": arguments.target(),
             "verdict": finding.verdict,
             "rule": rule,
             "seen": seen,
@@ -176,7 +172,10 @@ fn print_finding(arguments: &Arguments, finding: &Finding, milder: &[String]) ->
     }
     println!(
         "{}: {} answers, {} watch events, {} transactions",
-        arguments.target, finding.answers, finding.events, finding.txns
+        arguments.target(),
+        finding.answers,
+        finding.events,
+        finding.txns
     );
     if let (Some(rule), Some(seen)) = (rule, seen) {
         println!("rule: {rule}\nseen: {seen}");
