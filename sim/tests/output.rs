@@ -176,7 +176,7 @@ fn the_command_that_repeats_a_scenario_quotes_its_path() {
     let scenario = "when s1 applied 9.9: crash s1\nfaults end at 1s";
     fs::write(format!("{DIRECTORY}/it's.zks"), scenario).expect("the directory is writable");
     let text = simulate("--scenario it's.zks", 15);
-    assert!(text.ends_with("--scenario 'it'\\''s.zks'\n"), "{text}");
+    assert!(text.ends_with("--scenario \"it's.zks\"\n"), "{text}");
 }
 
 #[cfg(mutants)]

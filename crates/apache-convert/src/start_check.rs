@@ -66,7 +66,7 @@ pub fn check_start(
 }
 
 fn quoted(path: &Path) -> String {
-    shell_quote(&path::absolute(path).unwrap_or_else(|_| path.to_path_buf()))
+    shell_quote(path::absolute(path).unwrap_or_else(|_| path.to_path_buf()))
 }
 
 fn import_command(directories: &[&Path], config: Option<&Path>) -> String {

@@ -36,11 +36,7 @@ fn create(path: &str) -> Txn {
 /// Parses hex digits, ignoring whitespace.
 fn hex(text: &str) -> Vec<u8> {
     let digits: Vec<u8> = text.bytes().filter(u8::is_ascii_hexdigit).collect();
-    let byte = |pair: &[u8]| {
-        let text = core::str::from_utf8(pair).unwrap();
-        u8::from_str_radix(text, 16).unwrap()
-    };
-    digits.chunks(2).map(byte).collect()
+    base16ct::mixed::decode_vec(digits).unwrap()
 }
 
 const LOG_HEADER: &str = "5a4b4c47 00000002 0000000000000000";

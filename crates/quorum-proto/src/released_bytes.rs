@@ -21,8 +21,7 @@ fn parse(notation: &str) -> Vec<u8> {
             continue;
         }
         let digits: String = part.split_whitespace().collect();
-        let byte = |at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap();
-        bytes.extend((0..digits.len()).step_by(2).map(byte));
+        bytes.extend(base16ct::mixed::decode_vec(digits).unwrap());
     }
     bytes
 }

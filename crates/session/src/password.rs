@@ -42,8 +42,6 @@ impl JavaRandom {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::format;
-    use std::string::String;
 
     #[test]
     fn the_passwords_are_those_of_apache() {
@@ -52,10 +50,7 @@ mod tests {
             (0x0100_0011_81ee_0000, "d0d468031dae2aff2efc564e2efca475"),
             (0x0100_0019_6788_0000, "0a9aa1f3cfc30066f82414cb30d60c4b"),
         ] {
-            let hex: String = password(SessionId(id))
-                .iter()
-                .map(|byte| format!("{byte:02x}"))
-                .collect();
+            let hex = base16ct::lower::encode_string(&password(SessionId(id)));
             assert_eq!(hex, expected);
         }
     }

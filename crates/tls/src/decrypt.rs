@@ -67,9 +67,7 @@ pub(crate) fn decrypt_traditional(
     password: &str,
 ) -> Result<Vec<u8>, &'static str> {
     let (cipher, iv) = info.split_once(',').ok_or(WRONG_PASSWORD)?;
-    let byte = |at| u8::from_str_radix(iv.get(at..at + 2)?, 16).ok();
-    let iv: Option<Vec<u8>> = (0..iv.len()).step_by(2).map(byte).collect();
-    let iv = iv.ok_or(WRONG_PASSWORD)?;
+    let iv = base16ct::mixed::decode_vec(iv).map_err(|_| WRONG_PASSWORD)?;
     let salt = iv.get(..8).ok_or(WRONG_PASSWORD)?;
     // `EVP_BytesToKey` with MD5 and one round.
     let first = Md5::digest([password.as_bytes(), salt].concat());

@@ -111,8 +111,7 @@ fn attribute(attribute: &Attribute) -> String {
         (keyword, _) => {
             let name = keyword.map_or(oid.as_str(), |(_, keyword)| keyword);
             let value = attribute.value.to_der().unwrap_or_default();
-            let hex: String = value.iter().map(|byte| format!("{byte:02x}")).collect();
-            format!("{name}=#{hex}")
+            format!("{name}=#{:x}", base16ct::HexDisplay(&value))
         }
     }
 }

@@ -13,15 +13,8 @@ use std::vec::Vec;
 
 /// Parses a hex dump, ignoring whitespace and bars.
 fn hex(dump: &str) -> Vec<u8> {
-    let digits: Vec<u8> = dump
-        .bytes()
-        .filter(u8::is_ascii_hexdigit)
-        .map(|digit| u8::try_from(char::from(digit).to_digit(16).unwrap()).unwrap())
-        .collect();
-    digits
-        .chunks(2)
-        .map(|pair| pair[0] << 4 | pair[1])
-        .collect()
+    let digits: Vec<u8> = dump.bytes().filter(u8::is_ascii_hexdigit).collect();
+    base16ct::mixed::decode_vec(digits).unwrap()
 }
 
 /// The only frame in `wire`.

@@ -86,24 +86,15 @@ pub struct Blob(pub Vec<u8>);
 
 impl Serialize for Blob {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let digits = self.0.iter().map(|byte| format!("{byte:02x}"));
-        serializer.serialize_str(&digits.collect::<String>())
+        serializer.serialize_str(&base16ct::lower::encode_string(&self.0))
     }
 }
 
 impl<'de> Deserialize<'de> for Blob {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let digits = String::deserialize(deserializer)?;
-        let pairs = digits.as_bytes().chunks(2);
-        let byte = |pair: &[u8]| {
-            let pair = core::str::from_utf8(pair).ok()?;
-            u8::from_str_radix(pair, 16)
-                .ok()
-                .filter(|_| pair.len() == 2)
-        };
-        pairs
-            .map(|pair| byte(pair).ok_or_else(|| de::Error::custom("digits come in pairs")))
-            .collect::<Result<_, _>>()
+        base16ct::mixed::decode_vec(digits)
             .map(Blob)
+            .map_err(|_| de::Error::custom("expected pairs of hexadecimal digits"))
     }
 }

@@ -6,10 +6,10 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use base16ct::lower::encode_string;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use constant_time_eq::constant_time_eq;
-use core::fmt::Write;
 use md5::{Digest, Md5};
 
 /// Random bytes in a nonce, which has forty characters.
@@ -155,9 +155,9 @@ impl Exchange<'_> {
             a1 = join(&[&a1, id]);
         }
         let a2 = join(&[verb.as_bytes(), self.uri]);
-        let [ha1, ha2] = [a1, a2].map(|part| hexadecimal(&md5(&part)).into_bytes());
+        let [ha1, ha2] = [a1, a2].map(|part| encode_string(&md5(&part)).into_bytes());
         let nonces = join(&[self.nonce, self.nonce_count, self.client_nonce]);
-        hexadecimal(&md5(&join(&[&ha1, &nonces, b"auth", &ha2])))
+        encode_string(&md5(&join(&[&ha1, &nonces, b"auth", &ha2])))
     }
 }
 
@@ -193,11 +193,4 @@ fn join(parts: &[&[u8]]) -> Vec<u8> {
 
 fn md5(bytes: &[u8]) -> Vec<u8> {
     Md5::digest(bytes).to_vec()
-}
-
-fn hexadecimal(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
 }

@@ -317,10 +317,7 @@ impl Response<'_> {
     /// The token, computed by RFC 2831 §2.1.2.1 without the tested code.
     fn token(&self) -> String {
         use md5::{Digest, Md5};
-        let hex = |bytes: &[u8]| -> String {
-            let digest = Md5::digest(bytes);
-            digest.iter().map(|byte| format!("{byte:02x}")).collect()
-        };
+        let hex = |bytes: &[u8]| base16ct::lower::encode_string(&Md5::digest(bytes));
         let Response {
             user,
             password,

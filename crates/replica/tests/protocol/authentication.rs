@@ -59,10 +59,7 @@ fn response(challenge: &[u8], user: &str, password: &str) -> Vec<u8> {
     let challenge = String::from_utf8(challenge.to_vec()).expect("a challenge is text");
     let nonce = challenge.split("nonce=\"").nth(1).expect("a nonce");
     let nonce = nonce.split('"').next().expect("its end");
-    let hex = |bytes: &[u8]| -> String {
-        let digest = Md5::digest(bytes);
-        digest.iter().map(|byte| format!("{byte:02x}")).collect()
-    };
+    let hex = |bytes: &[u8]| base16ct::lower::encode_string(&Md5::digest(bytes));
     let mut a1 = Md5::digest(format!("{user}:zk-sasl-md5:{password}")).to_vec();
     a1.extend_from_slice(format!(":{nonce}:c").as_bytes());
     let a2 = hex(b"AUTHENTICATE:zookeeper/zk-sasl-md5");

@@ -2,7 +2,8 @@
 
 use super::Standalone;
 use replica::ConnId;
-use std::fmt::Write as _;
+
+pub(crate) use base16ct::lower::encode_string as to_hex;
 
 // Opcodes, written out so that these tests do not rely on the product's table.
 pub(crate) const CREATE: i32 = 1;
@@ -105,18 +106,7 @@ pub(crate) const STAT_BYTES: usize = 68;
 /// Parses a hex dump, ignoring separators.
 pub(crate) fn hex(dump: &str) -> Vec<u8> {
     let digits: String = dump.chars().filter(char::is_ascii_hexdigit).collect();
-    assert_eq!(digits.len() % 2, 0, "two digits are a byte: {dump}");
-    (0..digits.len())
-        .step_by(2)
-        .map(|at| u8::from_str_radix(&digits[at..at + 2], 16).expect("hex digits"))
-        .collect()
-}
-
-pub(crate) fn to_hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a String can grow");
-        text
-    })
+    base16ct::mixed::decode_vec(digits).expect(dump)
 }
 
 /// Asserts that the server sent exactly the bytes of the dump.

@@ -114,8 +114,7 @@ fn quote(data: Option<&[u8]>) -> String {
     let shown = &data[..data.len().min(DATA_BYTES_MAX)];
     let more = if shown.len() < data.len() { "…" } else { "" };
     if shown.iter().any(u8::is_ascii_control) || str::from_utf8(data).is_err() {
-        let digits: Vec<_> = shown.iter().map(|byte| format!("{byte:02x}")).collect();
-        format!("0x{}{more}", digits.concat())
+        format!("0x{:x}{more}", base16ct::HexDisplay(shown))
     } else {
         format!("{:?}{more}", String::from_utf8_lossy(shown))
     }

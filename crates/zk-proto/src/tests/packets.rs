@@ -423,10 +423,7 @@ fn a_successful_multi_has_a_result_of_each_type() {
     let stat_dump: String = {
         let mut wire = Vec::new();
         reply::stat(&mut wire, Xid(1), Zxid(1), &stat);
-        wire[20..]
-            .iter()
-            .map(|byte| std::format!("{byte:02x}"))
-            .collect()
+        base16ct::lower::encode_string(&wire[20..])
     };
     let dump = "000000dc | 00000001 0000000000000001 00000000
          | 00000001 00 00000000 | 00000002 2f6d

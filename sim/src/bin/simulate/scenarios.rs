@@ -76,7 +76,7 @@ fn run_and_print(scenario: &mut Scenario, play: &Play<'_>) -> Result<Verdict, St
     let mutant = play.mutant.map(|name| format!(" --mutant {name}"));
     let command = format!(
         "cargo xtask simulate --scenario {}{}",
-        quoted(&name),
+        shlex::try_quote(&name).expect("a path has no NUL"),
         mutant.unwrap_or_default()
     );
     outcome
@@ -105,15 +105,6 @@ fn run_and_print(scenario: &mut Scenario, play: &Play<'_>) -> Result<Verdict, St
         println!("{command}");
     }
     Ok(outcome.report.verdict)
-}
-
-/// A path as one word for a shell.
-fn quoted(path: &str) -> String {
-    let is_plain = |letter: char| letter.is_alphanumeric() || "/._-".contains(letter);
-    if path.chars().all(is_plain) {
-        return path.to_owned();
-    }
-    format!("'{}'", path.replace('\'', r"'\''"))
 }
 
 fn print_transcript(name: &str, scenario: &Scenario, outcome: &Outcome, delay: Option<Delay>) {

@@ -6,6 +6,8 @@ use sim_oracles::rule::{Family, Rule, Tally};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::LazyLock;
+use textwrap::core::Word;
+use textwrap::{WordSeparator, WordSplitter};
 
 /// How many kinds of faults, or rules, a line names; the rest are only counted.
 const KINDS_NAMED: usize = 6;
@@ -137,15 +139,13 @@ impl Totals {
 
 /// A list after a heading, wrapped at commas.
 pub(crate) fn wrapped(head: &str, list: &str) -> String {
-    let (mut text, mut line) = (String::new(), head.to_owned());
-    for item in list.split_inclusive(", ") {
-        if line.len() + item.len() > COLUMNS {
-            text = text + line.trim_end() + "\n";
-            line = "    ".to_owned();
-        }
-        line.push_str(item);
-    }
-    text + &line + "\n"
+    let items = WordSeparator::Custom(|line| Box::new(line.split_inclusive(", ").map(Word::from)));
+    let options = textwrap::Options::new(COLUMNS)
+        .subsequent_indent("    ")
+        .word_separator(items)
+        .word_splitter(WordSplitter::NoHyphenation)
+        .break_words(false);
+    textwrap::fill(&format!("{head}{list}"), options) + "\n"
 }
 
 /// A run's faults: family, name and count.
@@ -162,6 +162,13 @@ fn injected(report: &Report) -> impl Iterator<Item = (&'static str, &'static str
 mod tests {
     use super::*;
     use sim::Options;
+
+    #[test]
+    fn a_list_breaks_only_after_commas() {
+        let item = "a-b c".repeat(12);
+        let text = wrapped("Head: ", &format!("{item}, {item}, d"));
+        assert_eq!(text, format!("Head: {item},\n    {item}, d\n"));
+    }
 
     #[test]
     fn a_summary_counts_failures_and_faults_but_no_other_events() {

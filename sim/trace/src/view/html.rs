@@ -23,7 +23,7 @@ pub fn page(trace: &Trace) -> String {
     // Escape `<`, or `</script>` in the data would end the element.
     let data = data.replace('<', "\\u003c");
     let parts = [
-        ("{{title}}", escaped(&title)),
+        ("{{title}}", html_escape::encode_text(&title).into_owned()),
         ("{{style}}", STYLE.to_owned()),
         ("{{data}}", data),
         ("{{script}}", SCRIPT.join("\n")),
@@ -37,14 +37,6 @@ pub fn page(trace: &Trace) -> String {
         rest = after;
     }
     page + rest
-}
-
-/// Escapes text for HTML and SVG.
-pub(super) fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;")
-        .replace('<', "&lt;")
-        .replace('>', "&gt;")
-        .replace('"', "&quot;")
 }
 
 /// The input of the page's script, by column. Times and steps are delta-encoded, and strings are

@@ -2,8 +2,8 @@
 //! row per event, arrows for messages, bands for crashes, pauses and partitions.
 
 use crate::trace::{Band, EventId, Kind, LaneId, LaneKind, State, Trace, TraceEvent, clock};
-use crate::view::html::escaped;
 use crate::view::wrap::wrap;
+use html_escape::encode_double_quoted_attribute as escaped;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 

@@ -1,19 +1,21 @@
 //! Fits labels into a given number of characters.
 
+use std::borrow::Cow;
+use textwrap::{Options, WordSplitter};
+
 /// A label takes at most this many lines.
 const LINES_MAX: usize = 6;
 
 /// Breaks a text into lines, at spaces where possible.
 pub(super) fn wrap(text: &str, width: usize) -> Vec<String> {
-    let letters: Vec<char> = text.replace(char::is_control, " ").chars().collect();
-    let mut rest = &letters[..];
-    let mut lines = Vec::new();
-    while rest.len() > width && lines.len() + 1 < LINES_MAX {
-        let space = rest[..=width].iter().rposition(|letter| *letter == ' ');
-        lines.push(rest[..space.unwrap_or(width)].iter().collect());
-        rest = &rest[space.map_or(width, |space| space + 1)..];
+    let text = text.replace(char::is_control, " ");
+    let options = Options::new(width).word_splitter(WordSplitter::NoHyphenation);
+    let lines = textwrap::wrap(&text, options).into_iter();
+    let mut lines: Vec<String> = lines.map(Cow::into_owned).collect();
+    if lines.len() > LINES_MAX {
+        lines.truncate(LINES_MAX);
+        lines[LINES_MAX - 1] = truncate(&format!("{}…", lines[LINES_MAX - 1]), width);
     }
-    lines.push(truncate(&rest.iter().collect::<String>(), width));
     lines
 }
 

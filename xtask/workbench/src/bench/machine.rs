@@ -46,8 +46,10 @@ fn command(arguments: impl Iterator<Item = String>) -> String {
         let path = Path::new(&argument);
         let name = path.file_name().filter(|_| path.is_file());
         let word = name.map_or(argument.clone(), |name| name.display().to_string());
-        let quote = if word.contains([' ', '\'']) { "\"" } else { "" };
-        command.extend([" ", quote, &word, quote]);
+        command.extend([
+            " ",
+            &shlex::try_quote(&word).expect("an argument has no NUL"),
+        ]);
     }
     command
 }

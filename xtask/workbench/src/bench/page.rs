@@ -26,6 +26,7 @@ pub(super) fn render(report: &Report) -> String {
 fn body(report: &Report, page: &mut String) -> fmt::Result {
     page.push_str("<table>");
     for (name, value) in &report.about {
+        let value = html_escape::encode_text(value);
         write!(page, "<tr><td>{name}<td>{value}")?;
     }
     page.push_str("</table>");

@@ -306,11 +306,8 @@ fn abbreviated(bytes: &[u8]) -> String {
 
 fn hex(bytes: &[u8]) -> String {
     let end = bytes.len().min(SHOWN_BYTES_MAX);
-    let digits: String = bytes[..end]
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect();
-    format!("{} bytes {digits}", bytes.len())
+    let digits = base16ct::HexDisplay(&bytes[..end]);
+    format!("{} bytes {digits:x}", bytes.len())
 }
 
 /// Renders any unexpected bytes after a record.

@@ -289,7 +289,10 @@ fn parse_field(word: &str) -> Result<Field> {
         _ if word.starts_with('@') => Field::Text(Prefix::Subtree, unquoted(&word[1..])?),
         _ if word.starts_with('~') => Field::Text(Prefix::Quota, unquoted(&word[1..])?),
         _ if word.starts_with('+') => Field::MultiOp(opcodes::code(&word[1..])?),
-        _ if word.starts_with('x') => Field::Raw(parse_hex(&word[1..])?),
+        _ if word.starts_with('x') => Field::Raw(
+            base16ct::mixed::decode_vec(&word[1..])
+                .context("expected pairs of hexadecimal digits")?,
+        ),
         _ if word.ends_with('L') => Field::Long(word[..word.len() - 1].parse()?),
         _ => {
             if let Some(count) = number("fill") {
@@ -354,17 +357,6 @@ fn unquoted(word: &str) -> Result<Vec<u8>> {
         }
     }
     Ok(bytes)
-}
-
-fn parse_hex(digits: &str) -> Result<Vec<u8>> {
-    ensure!(digits.len().is_multiple_of(2), "an odd number of digits");
-    (0..digits.len())
-        .step_by(2)
-        .map(|at| {
-            let pair = digits.get(at..at + 2).context("not hexadecimal")?;
-            Ok(u8::from_str_radix(pair, 16)?)
-        })
-        .collect()
 }
 
 /// Quotes and escapes bytes; the inverse of [`unquoted`].
@@ -479,10 +471,7 @@ impl Display for Field {
             Field::Null => f.write_str("null"),
             Field::Fill(count) => write!(f, "fill{count}"),
             Field::Zxid(rank) => write!(f, "z{rank}"),
-            Field::Raw(bytes) => {
-                f.write_str("x")?;
-                bytes.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
-            }
+            Field::Raw(bytes) => write!(f, "x{:x}", base16ct::HexDisplay(bytes)),
             Field::Pad(length) => write!(f, "pad{length}"),
             Field::OpenAcl => f.write_str("open"),
             Field::MultiOp(op) => write!(f, "+{}", opcodes::name(*op)),

@@ -56,12 +56,7 @@ const FILES: &[(&str, &str)] = files![
 /// The file at `path`. The page tells its scripts where Apache's commands are.
 pub(super) fn serve(path: &str, command_url: &str) -> Option<Response> {
     let response = if matches!(path, "/" | "/console" | "/console/") {
-        let url = command_url.replace('&', "&amp;").replace('"', "&quot;");
-        Response::new(
-            200,
-            "text/html; charset=utf-8",
-            PAGE.replace("COMMANDS", &url),
-        )
+        Response::new(200, "text/html; charset=utf-8", page(command_url))
     } else {
         let wanted = path.strip_prefix("/console/")?;
         let &(name, text) = FILES.iter().find(|(name, _)| *name == wanted)?;
@@ -75,9 +70,25 @@ pub(super) fn serve(path: &str, command_url: &str) -> Option<Response> {
     Some(response.with("content-security-policy", POLICY))
 }
 
+fn page(command_url: &str) -> String {
+    PAGE.replace(
+        "COMMANDS",
+        &html_escape::encode_double_quoted_attribute(command_url),
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_url_of_the_commands_stays_within_its_attribute() {
+        let page = page("/a\"><b>&");
+        assert!(
+            page.contains(r#"data-commands="/a&quot;&gt;&lt;b&gt;&amp;">"#),
+            "{page}"
+        );
+    }
 
     #[test]
     fn every_file_that_is_referred_to_is_served() {

@@ -1,6 +1,7 @@
 //! The tokens and the digest of every kind of value. Two releases must hash equal states equally.
 
-use super::{hex, parse};
+use super::parse;
+use base16ct::lower::encode_string;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
@@ -11,10 +12,14 @@ use zab_node::{Snapshot, StateDigest};
 #[track_caller]
 fn check<T: Serialize + DeserializeOwned>(mut value: T, tokens: &str, digest: &str) {
     let piece = parse(&format!("d9 d9 f7 ff ff 74 6f 6b {tokens}"));
-    assert_eq!(hex(&value.save().next().unwrap()), hex(&piece));
-    let expected = hex(&parse(digest));
-    let encode =
-        |digest: Option<StateDigest>| hex(&postcard::to_allocvec(&digest.unwrap()).unwrap());
+    assert_eq!(
+        encode_string(&value.save().next().unwrap()),
+        encode_string(&piece)
+    );
+    let expected = encode_string(&parse(digest));
+    let encode = |digest: Option<StateDigest>| {
+        encode_string(&postcard::to_allocvec(&digest.unwrap()).unwrap())
+    };
     assert_eq!(encode(value.state_digest()), expected);
     assert_eq!(encode(postcard::from_bytes(&parse(digest)).ok()), expected);
     value.restore(&piece).unwrap();

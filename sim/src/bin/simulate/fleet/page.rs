@@ -5,6 +5,7 @@ use super::failures::Failure;
 use super::statistics::{Counter, Statistics};
 use super::summary::Summary;
 use crate::failure;
+use html_escape::encode_double_quoted_attribute as escaped;
 use sim::{FaultKind, Verdict};
 use std::fmt::Write as _;
 
@@ -39,7 +40,8 @@ pub(super) fn page(summary: &Summary<'_>) -> String {
         failure_section(&mut page, failure);
     }
     rule_table(&mut page, summary);
-    let probes = escaped(&summary.findings.counts.probes.text());
+    let probes = summary.findings.counts.probes.text();
+    let probes = escaped(&probes);
     append(
         &mut page,
         format_args!("<h2>Probes</h2>\n<pre>{probes}</pre>\n"),
@@ -200,13 +202,6 @@ fn counter_row(lines: &mut String, name: &str, counter: Counter) {
 fn append(page: &mut String, html: core::fmt::Arguments<'_>) {
     page.write_fmt(html)
         .expect("writing to a string cannot fail");
-}
-
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;")
-        .replace('<', "&lt;")
-        .replace('>', "&gt;")
-        .replace('"', "&quot;")
 }
 
 #[cfg(test)]
