@@ -1,9 +1,10 @@
 //! Reads scenario files for the programs that play them.
 
 use sim_oracles::rule::Rule;
-use sim_script::scenario::{Expect, ReadError, Scenario};
+use sim_script::scenario::{Expect, ReadError, Scenario, without_comment};
 use std::fs;
 use std::path::{Path, PathBuf};
+use text_file::{check_line, decode};
 
 /// Reads a scenario file, and prints its warnings.
 ///
@@ -47,14 +48,11 @@ fn read_with(
 ) -> Result<Scenario, String> {
     let name = file.display();
     let bytes = fs::read(file).map_err(|error| format!("cannot read {name}: {error}"))?;
-    let text = str::from_utf8(&bytes).map_err(|error| {
-        let lines = bytes[..error.valid_up_to()].split(|byte| *byte == b'\n');
-        ReadError {
-            line: lines.count(),
-            what: "the text is not UTF-8; save the file in that encoding".to_owned(),
-        }
-    });
-    let scenario = text.and_then(|text| check_rule(parse(text)?, text));
+    let text = decode(&bytes);
+    for (number, line) in (1..).zip(text.lines()) {
+        check_line(number, without_comment(line)).map_err(|error| format!("{name}: {error}"))?;
+    }
+    let scenario = parse(&text).and_then(|scenario| check_rule(scenario, &text));
     let scenario = scenario.map_err(|error| format!("{name}: {error}"))?;
     for warning in &scenario.warnings {
         eprintln!("warning: {name}: {warning}");

@@ -187,14 +187,26 @@ fn a_file_that_cannot_be_read_exits_with_2() {
         ("malformed", Some(b"\nfly"), "line 2: unknown statement"),
         (
             "latin",
-            Some(b"\n\n# \xe9"),
+            Some(b"\n\rat 1s: c1 create /a \"# \xe9\""),
             "line 3: the text is not UTF-8",
         ),
+        ("unmarked", Some(b"f\0l\0y\0"), "line 1: the text has a NUL"),
     ] {
         let output = simulate(name, content);
         let error = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(2), "{error}");
         assert!(error.contains(why), "{error}");
+    }
+}
+
+#[test]
+fn a_file_may_have_a_mark_any_line_ends_and_any_bytes_in_comments() {
+    let marked = "\u{feff}ensemble 1 servers 1 clients\r\nfaults end at 1s\r\n";
+    let utf_16: Vec<u8> = marked.encode_utf16().flat_map(u16::to_be_bytes).collect();
+    let commented = b"# \xe9\0\rensemble 1 servers 1 clients # \xe9\0\rfaults end at 1s\r";
+    for content in [marked.as_bytes(), &utf_16, commented] {
+        let output = simulate("saved", Some(content));
+        assert!(output.status.success(), "{output:?}");
     }
 }
 

@@ -278,7 +278,7 @@ faults end at 8s
 expect safety "S21 #1"
 "#;
     let typed = [
-        "\u{feff}ensemble\t1 server   1 client # the smallest",
+        "ensemble\t1 server   1 client # the smallest",
         "knob\ttick=50000\t# fast",
         "  noise   latency   \"on\"",
         r##"at   2s :   c1   create   /a#1   "x # \"y\n"# "data"##,

@@ -8,8 +8,9 @@ use super::{MoveError, beside, history, owner};
 use crate::arguments::ImportArguments;
 use replica::StoredState;
 use std::fs;
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, ErrorKind, Write};
 use std::path::Path;
+use text_file::{check_line, decode, read_file, trim};
 use vivarium_log::Log;
 use wal::{DataIdentity, Wal};
 use wal_fs::{DataDirectories, FileDisk, WhenMissing};
@@ -143,19 +144,43 @@ fn write_myid(directory: &Path, server: ServerId) -> Result<(), MoveError> {
 
 /// The contents of a `myid` file, if it exists.
 pub(crate) fn myid_text(path: &Path) -> Result<Option<String>, MoveError> {
-    const BYTES_MAX: u64 = 4_096;
-    match fs::File::open(path).and_then(|file| io::read_to_string(file.take(BYTES_MAX))) {
+    let text = read_file(path).and_then(|bytes| {
+        let text = decode(&bytes);
+        let checked = check_line(1, text.lines().next().unwrap_or(""));
+        checked.map_err(|error| io::Error::new(ErrorKind::InvalidData, error))?;
+        Ok(text)
+    });
+    match text {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         text => text.map(Some).map_err(MoveError::file("read", path)),
     }
 }
 
-/// The ID in `myid`, or 1: a standalone Apache server needs no `myid`.
+/// The ID on the first line of `myid`, or 1: a standalone Apache server needs no `myid`.
 fn read_myid(directory: &Path) -> Result<ServerId, MoveError> {
     let path = directory.join("myid");
     let Some(text) = myid_text(&path)? else {
         return Ok(ServerId(1));
     };
-    let number = text.trim().parse().ok();
+    let number = trim(text.lines().next().unwrap_or("")).parse().ok();
     number.map(ServerId).ok_or(MoveError::MyId(path))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn myid_is_read_as_a_server_reads_it() {
+        let home = tempfile::tempdir().unwrap();
+        let read = |bytes: &[u8]| {
+            fs::write(home.path().join("myid"), bytes).unwrap();
+            read_myid(home.path()).map_err(|error| error.to_string())
+        };
+        for bytes in [&b"\xef\xbb\xbf7\r\n"[..], b"\xff\xfe7\0", b"7\n# \xe9"] {
+            assert_eq!(read(bytes), Ok(ServerId(7)));
+        }
+        let error = read(b"7\0").unwrap_err();
+        assert!(error.contains("line 1: the text has a NUL"), "{error}");
+    }
 }

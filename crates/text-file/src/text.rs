@@ -7,9 +7,7 @@ use std::borrow::Cow;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unreadable {
     /// The text has U+FFFD, which stands for bytes that did not decode.
-    #[error(
-        "the text is not UTF-8, or has the replacement character U+FFFD; save the file as UTF-8"
-    )]
+    #[error("the text is not UTF-8, or has U+FFFD; save the file as UTF-8")]
     Undecodable,
     /// The text has a NUL.
     #[error(

@@ -8,7 +8,6 @@ mod constraints;
 mod decrypt;
 mod error;
 mod expiry;
-mod files;
 #[doc(hidden)]
 pub mod fuzzing;
 mod hosts;

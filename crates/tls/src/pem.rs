@@ -4,6 +4,9 @@
 use crate::asn1::DerReader;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
+use text_file::check_line;
+
+const BEGIN: &str = "-----BEGIN ";
 
 /// The text between `BEGIN` and `END`.
 pub(crate) struct Block<'a> {
@@ -14,7 +17,7 @@ pub(crate) struct Block<'a> {
 /// The blocks whose label ends in `kind`, except those that are commented out.
 pub(crate) fn blocks<'a>(text: &'a str, kind: &'a str) -> impl Iterator<Item = Block<'a>> {
     let mut before = "";
-    let parts = text.split("-----BEGIN ").enumerate();
+    let parts = text.split(BEGIN).enumerate();
     parts.filter_map(move |(index, part)| {
         let line = std::mem::replace(&mut before, part).rsplit('\n').next()?;
         if index == 0 || line.trim_start().starts_with('#') {
@@ -24,6 +27,19 @@ pub(crate) fn blocks<'a>(text: &'a str, kind: &'a str) -> impl Iterator<Item = B
         let body = rest.split_once("-----END ").map(|(body, _)| body);
         label.ends_with(kind).then_some(Block { label, body })
     })
+}
+
+/// Refuses a file whose blocks are all hidden by NULs, which would otherwise seem empty. Any bytes may
+/// stand between blocks, and Base64 admits no wrong ones within them.
+pub(crate) fn check_encoding(text: &str) -> Result<(), String> {
+    if text.contains(BEGIN) {
+        return Ok(());
+    }
+    let mut lines = (1..).zip(text.lines());
+    match lines.find(|(_, line)| line.replace('\0', "").contains(BEGIN)) {
+        Some((number, line)) => check_line(number, line).map_err(|error| error.to_string()),
+        None => Ok(()),
+    }
 }
 
 /// All certificates. OpenSSL's `TRUSTED CERTIFICATE` has settings after the certificate, which are

@@ -7,10 +7,10 @@
 
 use crate::asn1::{DerReader, GENERALIZED_TIME, INTEGER, OID, SEQUENCE, UTC_TIME};
 use crate::certificate::{Certificate, DIRECTORY, extensions};
-use crate::files::as_utf8;
 use crate::pem;
 use crate::subject::canonical;
 use std::collections::{BTreeMap, BTreeSet};
+use text_file::{as_utf8, decode};
 
 /// The revoked serial numbers, by the canonical name of their issuer.
 #[derive(Debug, Default)]
@@ -18,7 +18,7 @@ pub(crate) struct Revoked(BTreeMap<Vec<u8>, BTreeSet<Vec<u8>>>);
 
 impl Revoked {
     /// Parses a file with one or more lists, either all as PEM or all as DER.
-    pub(crate) fn parse(file: Vec<u8>) -> Result<Revoked, &'static str> {
+    pub(crate) fn parse(mut file: Vec<u8>) -> Result<Revoked, &'static str> {
         // Without its zero bytes, ASCII looks the same in UTF-16 as in UTF-8. PowerShell also turns
         // DER into UTF-16 when it joins files.
         let narrow = Vec::from_iter(file.iter().copied().filter(|it| *it != 0));
@@ -29,14 +29,14 @@ impl Revoked {
             return Err("it mixes DER and PEM; convert each DER list with \
                         `openssl crl -inform DER -in LIST`, and join the results");
         }
-        let file = as_utf8(file);
+        file = as_utf8(&file).into_owned();
         if count_labels(&file) < labels {
             return Err(
                 "it has lists in an unexpected text encoding; save each as UTF-8, and join them again",
             );
         }
         let mut lists = Vec::new();
-        for block in pem::blocks(&String::from_utf8_lossy(&file), "CRL") {
+        for block in pem::blocks(&decode(&file), "CRL") {
             lists.extend(block.decode()?);
         }
         if lists.is_empty() && file.first() == Some(&SEQUENCE) {

@@ -3,12 +3,12 @@
 use crate::asn1::DerReader;
 use crate::certificate::Certificate;
 use crate::error::TlsError;
-use crate::files::{self, STORE_MIB_MAX, as_utf8, read_password};
 use crate::options::{Password, Store, StoreKind};
 use crate::subject::canonical;
 use crate::{decrypt, jks, pem, pkcs12};
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs1KeyDer, PrivateSec1KeyDer};
 use std::path::Path;
+use text_file::{as_utf8, decode, read_file, read_password};
 
 /// A private key with its certificate chain, leaf first.
 pub(crate) struct KeyEntry {
@@ -34,12 +34,14 @@ impl StoreContents {
         let password = match &store.password {
             Password::None => None,
             Password::Given(password) => Some(password.clone()),
-            Password::File(path) => Some(read_password(path).map_err(unreadable(path))?),
+            Password::File(path) => Some(read_password(path).map_err(unreadable(path))?.text),
         };
         let mut bytes = Vec::new();
         for path in store.key_path.iter().chain([&store.path]) {
-            let file = files::read(path, STORE_MIB_MAX).map_err(unreadable(path))?;
-            bytes.extend(as_utf8(file));
+            let file = read_file(path).map_err(unreadable(path))?;
+            pem::check_encoding(&decode(&file)).map_err(unusable(path))?;
+            // No binary store begins with a byte-order mark.
+            bytes.extend_from_slice(&as_utf8(&file));
         }
         Ok(StoreContents {
             kind: store.kind(),
@@ -82,7 +84,7 @@ impl StoreContents {
                 (keys.collect(), archive.locked_key)
             }
             Format::Pem => {
-                let text = String::from_utf8_lossy(&self.bytes);
+                let text = decode(&self.bytes);
                 let chain = pem::certificates(&text)?;
                 let block = pem::blocks(&text, "PRIVATE KEY").next();
                 let key = block.map(|block| self.key_of(&block)).transpose()?;
@@ -135,7 +137,7 @@ impl StoreContents {
                     .map(|entry| entry.der)
                     .collect()
             }
-            Format::Pem => pem::certificates(&String::from_utf8_lossy(&self.bytes))?,
+            Format::Pem => pem::certificates(&decode(&self.bytes))?,
         };
         match trusted.is_empty() {
             true => Err("it holds no certificate to trust"),
@@ -185,3 +187,38 @@ pub(crate) fn unusable<W: Into<String>>(path: &Path) -> impl FnOnce(W) -> TlsErr
 
 const OTHER_PASSWORD: &str =
     "its private key has another password than the store; change it with `keytool -keypasswd`";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_store_may_have_an_empty_password_and_names_an_unreadable_line() {
+        let home = tempfile::tempdir().unwrap();
+        let [pem, password] = ["a.pem", "password"].map(|name| home.path().join(name));
+        let get = |key: &str| match key {
+            "keyStore.location" => Some(pem.display().to_string()),
+            "keyStore.passwordPath" => Some(password.display().to_string()),
+            _ => None,
+        };
+        let store = crate::TlsOptions::read(get).unwrap().key_store.unwrap();
+        let read = |pem_bytes: &[u8], password_bytes: &[u8]| {
+            std::fs::write(&pem, pem_bytes).unwrap();
+            std::fs::write(&password, password_bytes).unwrap();
+            let contents = StoreContents::read(&store).map_err(|error| error.to_string());
+            contents.map(|contents| contents.password.unwrap())
+        };
+        let block = b"# \xe9\0\n-----BEGIN CERTIFICATE-----\n";
+        assert_eq!(read(block, b"\n").as_deref(), Ok(""));
+        let error = read(block, b"p\xe9").unwrap_err();
+        assert!(
+            error.contains("password: line 1: the text is not UTF-8"),
+            "{error}"
+        );
+        let error = read(&block.map(|byte| [byte, 0]).concat(), b"").unwrap_err();
+        assert!(
+            error.contains("a.pem: line 2: the text has a NUL"),
+            "{error}"
+        );
+    }
+}

@@ -3,7 +3,6 @@
 
 use crate::certificate::{Certificate, Purpose};
 use crate::error::TlsError;
-use crate::files::{self, REVOCATIONS_MIB_MAX};
 use crate::hosts::{Resolver, matches_host};
 use crate::names::HostNames;
 use crate::options::{ClientAuth, TlsOptions};
@@ -16,6 +15,10 @@ use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, Server
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
+use text_file::read_at_most;
+
+/// The size limit of the revocation lists, which grow with the number of certificates.
+const REVOCATIONS_MIB_MAX: u64 = 256;
 
 /// Verifies the certificates of servers or of clients.
 #[derive(Debug)]
@@ -55,7 +58,7 @@ impl PeerVerifier {
         };
         let revoked = match &options.revocation_lists {
             Some(path) => {
-                let file = files::read(path, REVOCATIONS_MIB_MAX).map_err(unreadable(path))?;
+                let file = read_at_most(path, REVOCATIONS_MIB_MAX).map_err(unreadable(path))?;
                 Revoked::parse(file).map_err(unusable(path))?
             }
             None => Revoked::default(),

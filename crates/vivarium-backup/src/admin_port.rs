@@ -8,7 +8,6 @@ use std::time::Duration;
 use tls::Connector;
 use vivarium_admin::client::{self, Reply};
 use vivarium_shell::SessionOptions;
-use zoo_cfg::read_password;
 
 /// Sends an admin command, which may have a query. Returns the response if its status is 200.
 pub(crate) fn request(
@@ -47,8 +46,8 @@ pub(crate) fn request(
 /// certificate.
 fn login(options: &SessionOptions) -> Result<String, String> {
     let name = options.user.as_deref().unwrap_or(SUPER_USER);
-    if let Some(file) = &options.password_file {
-        return Ok(format!("{name}:{}", read_password(file)?));
+    if let Some(password) = options.password()? {
+        return Ok(format!("{name}:{password}"));
     }
     if options.jaas.is_some()
         && let Some((user, password)) = options.user_and_password()?

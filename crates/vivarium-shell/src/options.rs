@@ -1,13 +1,14 @@
 //! Credentials and TLS settings, from the command line and from the properties of the Java client.
 
 use crate::tls_flags::TlsFlags;
+use crate::zkcli::err;
 use clap::{Args, ValueHint};
 use std::env;
 use std::path::PathBuf;
+use text_file::{decode, entries, read_file, read_password, trim};
 use vivarium_client::tls::TlsOptions;
 use vivarium_client::{Auth, ConnectSettings, Tls};
-use zoo_cfg::{Property, decode, parse_properties, read_file, read_password};
-use zoo_cfg::{client_login, lacks_section};
+use zoo_cfg::{Property, client_login, lacks_section, parse_properties};
 
 /// The options of every command that talks to an ensemble. They are global, so they work on either
 /// side of a nested subcommand such as `members list`.
@@ -86,12 +87,9 @@ impl SessionOptions {
     pub fn credentials(&self) -> Result<Vec<String>, String> {
         let mut all = self.auth.clone();
         if let Some(file) = &self.auth_file {
-            let text = read(file)?;
-            let lines: Vec<&str> = text
-                .lines()
-                .map(str::trim)
-                .filter(|line| !line.is_empty() && !line.starts_with('#'))
-                .collect();
+            let text = decode(&read(file)?);
+            let lines = entries(&text).map_err(|error| format!("{file} {error}"))?;
+            let lines: Vec<&str> = lines.into_iter().map(|(_, line)| line.trim()).collect();
             if lines.is_empty() || lines.iter().any(|line| !line.contains(':')) {
                 return Err(format!(
                     "{file} must have one SCHEME:AUTH per line, such as digest:super:PASSWORD"
@@ -123,13 +121,35 @@ impl SessionOptions {
         Ok(login.map(|(user, password)| Auth::sasl(&user, &password)))
     }
 
+    /// The password in `--password-file`. White space around it is kept, with a warning on standard
+    /// error.
+    ///
+    /// # Errors
+    /// If the file cannot be read, or does not hold one password.
+    pub fn password(&self) -> Result<Option<String>, String> {
+        let Some(file) = &self.password_file else {
+            return Ok(None);
+        };
+        let name = file.display();
+        let password = read_password(file)
+            .map_err(|error| format!("the password file {name} cannot be read: {error}"))?;
+        if trim(&password.text).is_empty() {
+            return Err(format!("the password file {name} is empty"));
+        }
+        if let Some(warning) = password.warning(file) {
+            err(&format!("warning: {warning}"));
+        }
+        Ok(Some(password.text))
+    }
+
     /// The user and the password of the SASL login.
     ///
     /// # Errors
     /// If the password file or the JAAS file cannot be used.
     pub fn user_and_password(&self) -> Result<Option<(String, String)>, String> {
-        if let (Some(user), Some(file)) = (&self.user, &self.password_file) {
-            let password = read_password(file)?;
+        if let Some(user) = &self.user
+            && let Some(password) = self.password()?
+        {
             return Ok(Some((user.clone(), password)));
         }
         let properties = self.properties()?;
@@ -145,7 +165,7 @@ impl SessionOptions {
         let file = file.trim_start_matches('=');
         let file = file.strip_prefix("file:").unwrap_or(file);
         let section = property("zookeeper.sasl.clientconfig").unwrap_or("Client");
-        let text = read(file)?;
+        let text = decode(&read(file)?);
         // `JVMFLAGS` is shared with the server, whose JAAS file need not have a section for
         // clients.
         if self.jaas.is_none() && lacks_section(&text, section) {
@@ -167,7 +187,7 @@ impl SessionOptions {
             found.extend(pairs.map(|(key, value)| (key.to_owned(), value.to_owned())));
         }
         if let Some(file) = &self.client_configuration {
-            let properties = parse_properties(read(file)?.as_bytes());
+            let properties = parse_properties(&read(file)?);
             let properties = properties.map_err(|error| format!("{file}: {error}"))?;
             let pair = |Property { key, value, .. }| (key, value);
             found.extend(properties.into_iter().map(pair));
@@ -193,8 +213,6 @@ fn last_value<'a>(properties: &'a [(String, String)], wanted: &str) -> Option<&'
     found.map(|(_, value)| value.as_str())
 }
 
-fn read(file: &str) -> Result<String, String> {
-    let bytes =
-        read_file(file.as_ref()).map_err(|error| format!("{file} cannot be read: {error}"))?;
-    decode(&bytes).ok_or_else(|| format!("{file} is not UTF-8 text; save it as UTF-8"))
+fn read(file: &str) -> Result<Vec<u8>, String> {
+    read_file(file.as_ref()).map_err(|error| format!("{file} cannot be read: {error}"))
 }

@@ -16,7 +16,6 @@ mod misplaced;
 mod quota;
 mod reply;
 mod run;
-mod script;
 mod session;
 mod subtree;
 mod watches;
@@ -225,7 +224,7 @@ fn write_out(bytes: &[u8]) {
 }
 
 /// Prints to standard error, ignoring failures.
-fn err(text: &str) {
+pub(crate) fn err(text: &str) {
     // One write keeps a watch event and a result from sharing a line.
     let _ = io::stderr().write_all((printable_lines(text) + "\n").as_bytes());
 }

@@ -11,6 +11,7 @@ use std::fs::{self, Permissions};
 use std::io::{self, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use text_file::{decode, read_file};
 use time::{Duration, OffsetDateTime};
 
 /// Why a certificate could not be made.
@@ -176,7 +177,7 @@ impl Authority {
         };
         fs::create_dir_all(directory).map_err(failed(directory))?;
         let path = directory.join("authority.key");
-        let key = match fs::read_to_string(&path) {
+        let key = match read_file(&path).map(|bytes| decode(&bytes)) {
             Ok(text) => KeyPair::from_pem(&text).map_err(|source| CertsError::Authority {
                 path: path.clone(),
                 source,

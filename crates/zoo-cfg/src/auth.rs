@@ -5,7 +5,7 @@ use super::jaas::{JaasSection, parse_jaas};
 use super::kerberos::KerberosSettings;
 use super::secure_port::has_client_tls;
 use super::settings::{ConfigError, Settings, Warning};
-use super::text::{hint, trim};
+use super::text::hint;
 use super::values::{ReadFile, config_error};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -14,6 +14,7 @@ use replica::auth::{
     SaslRules,
 };
 use std::collections::{BTreeMap, BTreeSet};
+use text_file::{entries, trim};
 
 type Users = BTreeMap<String, Password>;
 
@@ -247,11 +248,9 @@ fn plain_users(
     };
     let text = text(file, read)?;
     let mut users = Users::new();
-    for (number, written) in (1..).zip(text.lines()) {
+    let lines = entries(&text).map_err(|error| config_error(format!("{file} {error}")))?;
+    for (number, written) in lines {
         let line = trim(written);
-        if line.is_empty() || line.starts_with('#') {
-            continue;
-        }
         // Reject an empty password, which a script with an unset variable would produce.
         let is_complete =
             |(user, password): &(&str, &str)| !user.is_empty() && !password.is_empty();

@@ -4,14 +4,13 @@
 //!
 //! Source: `operations.md` §4.3; Apache `QuorumPeerConfig.java`, `editStaticConfig`.
 
-use crate::files::read_file;
 use crate::listen_host::{is_empty_host, with_client_hosts};
 use crate::properties::{edit, escape};
-use crate::text::trim;
 use crate::{Property, parse_properties};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use text_file::{read_file, trim};
 use zk_types::{ClientAddress, Member, Membership, ServerId, is_wildcard_host};
 
 pub use shell_core::durable::{is_special, replace, sync_directory_of};

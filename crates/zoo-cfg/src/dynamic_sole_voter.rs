@@ -6,8 +6,8 @@
 //! a standalone run the file overrides the log, so the newest list must name the same sole voter.
 
 use crate::sole_voter::{is_sole_voter, refusal};
-use crate::text::trim;
 use crate::{Configured, LoadError};
+use text_file::trim;
 
 impl Configured {
     /// Refuses a server that only its dynamic config file makes the sole voter. `data_allows`

@@ -10,6 +10,7 @@
 
 use std::iter::Peekable;
 use std::str::Chars;
+use text_file::{UnreadableLine, check_line};
 
 /// A named list of modules.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,11 +36,11 @@ impl JaasModule {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("line {line}: expected {expected}")]
-pub(super) struct JaasError {
-    /// The line, counted from 1.
-    pub(super) line: usize,
-    pub(super) expected: &'static str,
+pub(super) enum JaasError {
+    #[error("line {line}: expected {expected}")]
+    Syntax { line: usize, expected: &'static str },
+    #[error(transparent)]
+    Unreadable(#[from] UnreadableLine),
 }
 
 pub(super) fn parse_jaas(text: &str) -> Result<Vec<JaasSection>, JaasError> {
@@ -81,7 +82,7 @@ struct Tokens<'a> {
 
 impl Tokens<'_> {
     fn expected(&self, expected: &'static str) -> JaasError {
-        JaasError {
+        JaasError::Syntax {
             line: self.line,
             expected,
         }
@@ -141,8 +142,13 @@ impl Tokens<'_> {
                 '{' | '}' | ';' | '=' => return Ok(Some(Token::Punct(character))),
                 '"' => return self.quoted().map(|word| Some(Token::Word(word))),
                 '\'' => return Err(self.expected("a value in double quotes")),
-                white if white.is_whitespace() => {}
-                first => return Ok(Some(Token::Word(self.unquoted_word(first)))),
+                // Joined files have a byte-order mark in the middle.
+                white if white.is_whitespace() || white == '\u{feff}' => {}
+                first => {
+                    let word = self.unquoted_word(first);
+                    check_line(self.line, &word)?;
+                    return Ok(Some(Token::Word(word)));
+                }
             }
         }
     }
@@ -151,6 +157,14 @@ impl Tokens<'_> {
         let character = self.characters.next();
         self.line += usize::from(character == Some('\n'));
         character
+    }
+
+    /// The next character within quotes. It is checked as written, because an escape may spell a NUL.
+    fn quoted_char(&mut self) -> Result<char, JaasError> {
+        let character = self.next_char().filter(|character| *character != '\n');
+        let character = character.ok_or_else(|| self.expected("a closing quote"))?;
+        check_line(self.line, character.encode_utf8(&mut [0; 4]))?;
+        Ok(character)
     }
 
     fn skip_comment(&mut self) -> Result<(), JaasError> {
@@ -168,26 +182,22 @@ impl Tokens<'_> {
     fn quoted(&mut self) -> Result<String, JaasError> {
         let mut word = String::new();
         loop {
-            match self.next_char() {
-                Some('"') => return Ok(word),
-                Some('\\') => word.push(self.escaped()?),
-                Some('$') if self.characters.peek() == Some(&'{') => {
+            match self.quoted_char()? {
+                '"' => return Ok(word),
+                '\\' => word.push(self.escaped()?),
+                '$' if self.characters.peek() == Some(&'{') => {
                     return Err(
                         self.expected("a value without ${...} (properties are not expanded)")
                     );
                 }
-                Some('\n') | None => return Err(self.expected("a closing quote")),
-                Some(other) => word.push(other),
+                other => word.push(other),
             }
         }
     }
 
     /// Decodes the escape sequence after a backslash.
     fn escaped(&mut self) -> Result<char, JaasError> {
-        let character = match self.next_char() {
-            None | Some('\n') => return Err(self.expected("a closing quote")),
-            Some(character) => character,
-        };
+        let character = self.quoted_char()?;
         Ok(match character {
             'a' => '\u{7}',
             'b' => '\u{8}',
@@ -277,7 +287,11 @@ mod tests {
             ("Server {\n a.B required user_a='x y';\n};", 2),
             ("Server {\n a.B required user_a=x'y';\n};", 2),
         ] {
-            assert_eq!(parse_jaas(text).unwrap_err().line, line, "{text}");
+            let error = parse_jaas(text).unwrap_err().to_string();
+            assert!(
+                error.starts_with(&format!("line {line}: ")),
+                "{text}: {error}"
+            );
         }
     }
 }

@@ -5,12 +5,13 @@ use super::keys::find_key;
 use super::listen_host::with_client_hosts;
 use super::properties::{Property, parse_properties};
 use super::settings::{ConfigError, Place, Settings, Warning};
-use super::text::{decode, excerpt, hint, syntax_hint, trim, visible};
+use super::text::{excerpt, hint, syntax_hint, visible};
 use super::values::{ReadFile, config_error};
 use replica::{PeerRole, ServerLine, ServerLineError};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
+use text_file::{check_line, decode, trim};
 use zab_core::ServerSet;
 use zk_types::{Member, Membership, ServerId};
 
@@ -301,8 +302,10 @@ pub(super) fn my_id(
             config_error(format!("{name} cannot be read: {error}"))
         }
     })?;
-    let text = decode(&bytes).unwrap_or_else(|| String::from_utf8_lossy(&bytes).into_owned());
-    let text = trim(text.lines().next().unwrap_or(""));
+    let text = decode(&bytes);
+    let line = text.lines().next().unwrap_or("");
+    check_line(1, line).map_err(|error| config_error(format!("{name} {error}")))?;
+    let text = trim(line);
     let id = text.parse::<u64>().map_err(|_| {
         config_error(format!(
             "{name} contains `{}` on its first line; write this server's ID there (one of {ids})",

@@ -13,20 +13,14 @@ pub(crate) fn within<'a>(
     candidates: impl Iterator<Item = &'a str>,
 ) -> Option<&'a str> {
     let name = name.to_lowercase();
-    let (length, letters) = (name.chars().count(), letters_of(&name));
-    if length > NAME_LENGTH_MAX {
+    if name.chars().count() > NAME_LENGTH_MAX {
         return None;
     }
-    let measured = candidates.filter_map(|candidate| {
-        // A wrong case costs nothing.
-        let lower = candidate.to_lowercase();
-        // The distance is slow to compute, and is at least as large as each of these differences.
-        let may_be_near = lower.chars().count().abs_diff(length) <= limit
-            && (letters & !letters_of(&lower)).count_ones() as usize <= limit;
-        // It counts insertions, deletions, replacements and swaps of neighbours.
-        may_be_near.then(|| (strsim::osa_distance(&name, &lower), candidate))
-    });
-    measured
+    // The distance counts insertions, deletions, replacements and swaps of neighbours. A wrong case
+    // costs nothing.
+    let edits = |candidate: &str| strsim::osa_distance(&name, &candidate.to_lowercase());
+    candidates
+        .map(|candidate| (edits(candidate), candidate))
         .filter(|(edits, _)| *edits <= limit)
         .min()
         .map(|(_, candidate)| candidate)
@@ -34,12 +28,6 @@ pub(crate) fn within<'a>(
 
 /// A longer name is no typo, and the time to compare it grows with the square of its length.
 const NAME_LENGTH_MAX: usize = 128;
-
-/// The characters in a text, as a set of bits. Those outside ASCII share theirs.
-fn letters_of(text: &str) -> u128 {
-    let bits = text.chars().map(|it| 1_u128 << (u32::from(it) % 128));
-    bits.fold(0, |all, bit| all | bit)
-}
 
 #[cfg(test)]
 mod tests {

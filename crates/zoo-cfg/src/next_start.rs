@@ -4,7 +4,6 @@
 //! such as `clientPortAddress`. Both files are read as a start reads them, so the comparison covers
 //! every way to name an address.
 
-use crate::files::read_file;
 use crate::listed_secure_port::adopt_listed_secure_port;
 use crate::members::server_lines;
 use crate::secure_port::{has_secure_port, secure_address};
@@ -12,6 +11,7 @@ use crate::server_config::{client_address, is_same_host};
 use crate::{Settings, parse_properties};
 use std::net::IpAddr;
 use std::path::Path;
+use text_file::read_file;
 use zk_types::{ServerId, is_wildcard_host};
 
 /// A host, or `None` for all addresses, and a port.

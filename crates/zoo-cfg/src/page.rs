@@ -31,6 +31,7 @@ Use the same file on every server, write each server's ID (0 or higher) to `myid
 
 - Comments start with `#` and need their own line.
 - Quotes, `~` and `${VARIABLES}` are not interpreted. Write `\\` as `\\\\`.
+- The file is UTF-8; see [text files](text-files.md). Write a Latin-1 value with escapes, such as `caf\\u00e9`, if Apache also reads the file.
 - If a key appears twice, the last value wins.
 - An unknown key is ignored with a warning that suggests the closest match.
 - The server refuses to start rather than ignore a security setting: one that is misspelt, one that is set where it is not

@@ -1,7 +1,7 @@
 //! Java properties files, read as `java.util.Properties` reads them.
 
-use super::text::decode;
 use std::ops::Range;
+use text_file::{Unreadable, UnreadableLine, as_utf8, check_line, decode, trim};
 
 /// A property, with the number of its first line.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,24 +14,45 @@ pub struct Property {
     pub value: String,
 }
 
-/// A malformed `\u` escape.
+/// Why a file is not a properties file. No message quotes the line, which may hold a password.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("line {line}: \\u must be followed by four hexadecimal digits")]
-pub struct PropertiesError {
-    /// Counted from 1.
-    pub line: usize,
+pub enum PropertiesError {
+    /// A malformed `\u` escape, in the property that starts at this line.
+    #[error("line {0}: \\u must be followed by four hexadecimal digits")]
+    Escape(usize),
+    /// A key or a value that did not decode.
+    #[error("{0}{advice}", advice = escape_advice(.0.cause))]
+    Unreadable(#[from] UnreadableLine),
 }
 
-/// Reads a whole file, in order and with duplicates: UTF-8 or UTF-16, or else ISO-8859-1.
+/// Apache reads the file as Latin-1, so only an escape means the same to both servers.
+fn escape_advice(cause: Unreadable) -> &'static str {
+    match cause {
+        Unreadable::Undecodable => {
+            ", or spell each Latin-1 character with \\uXXXX, which Apache ZooKeeper also reads"
+        }
+        Unreadable::Nul => "",
+    }
+}
+
+/// Reads a whole file, in order and with duplicates.
 ///
 /// # Errors
-/// When a `\u` escape is truncated or not hexadecimal.
+/// When a key or a value did not decode or has a NUL, or a `\u` escape is malformed.
 pub fn parse_properties(bytes: &[u8]) -> Result<Vec<Property>, PropertiesError> {
-    let text = decode(bytes).unwrap_or_else(|| latin_1(bytes));
+    let text = decode(bytes);
+    let natural: Vec<&str> = text.split('\n').collect();
     let mut properties = Vec::new();
-    for (Range { start: line, .. }, logical) in logical_lines(&text) {
+    for (span, logical) in logical_lines(&text) {
+        let line = span.start;
+        // Joined files have a byte-order mark in the middle, and a comment may follow it.
+        if !trim(&logical).starts_with(['#', '!']) {
+            for number in span {
+                check_line(number, natural[number - 1])?;
+            }
+        }
         let (key, value) = split(&logical);
-        let unescape = |text| unescape(text).ok_or(PropertiesError { line });
+        let unescape = |text| unescape(text).ok_or(PropertiesError::Escape(line));
         properties.push(Property {
             line,
             key: unescape(key)?,
@@ -42,33 +63,40 @@ pub fn parse_properties(bytes: &[u8]) -> Result<Vec<Property>, PropertiesError> 
 }
 
 /// Removes the properties that start at the `removed` lines, and appends `added`, each of which is
-/// `key=value`. A file in ISO-8859-1 stays so, and any other becomes UTF-8.
+/// `key=value`. The kept lines are copied as bytes, except that UTF-16 becomes UTF-8.
 pub(crate) fn edit(bytes: &[u8], removed: &[usize], added: &[String]) -> Vec<u8> {
-    let unicode = decode(bytes);
-    let is_unicode = unicode.is_some();
-    let text = unicode.unwrap_or_else(|| latin_1(bytes));
-    let spans = logical_lines(&text).into_iter().map(|(span, _)| span);
+    let spans = logical_lines(&decode(bytes))
+        .into_iter()
+        .map(|(span, _)| span);
     let removed: Vec<_> = spans.filter(|span| removed.contains(&span.start)).collect();
-    let lines = (1..).zip(natural_lines(text.trim_end_matches(['\r', '\n'])));
-    let kept = lines.filter(|(number, _)| !removed.iter().any(|span| span.contains(number)));
-    let mut text: String = kept.flat_map(|(_, line)| [line, "\n"]).collect();
-    if text.ends_with("\\\n") {
+    let mut edited = Vec::new();
+    for (number, line) in (1..).zip(natural_lines(&as_utf8(bytes))) {
+        if !removed.iter().any(|span| span.contains(&number)) {
+            edited.extend(line.iter().chain(b"\n"));
+        }
+    }
+    if edited.ends_with(b"\\\n") {
         // Otherwise the first new line could continue the last value.
-        text.push('\n');
+        edited.push(b'\n');
     }
-    text.extend(added.iter().map(|line| escape(line, is_unicode) + "\n"));
-    if is_unicode {
-        return text.into_bytes();
+    let is_unicode = is_unicode(bytes);
+    for line in added {
+        edited.extend(escape(line, is_unicode).bytes().chain(*b"\n"));
     }
-    let byte = |character| u8::try_from(character).expect("the others are escaped");
-    text.chars().map(byte).collect()
+    edited
+}
+
+/// Whether even the comments decode. Releases up to 0.1.12 read any other file as Latin-1.
+pub(crate) fn is_unicode(bytes: &[u8]) -> bool {
+    str::from_utf8(&as_utf8(bytes)).is_ok()
 }
 
 /// Escapes only what would not be read back, because scripts also read these files.
 pub(crate) fn escape(line: &str, is_unicode: bool) -> String {
     let mut escaped = String::new();
     for character in line.chars() {
-        if character != '\\' && !character.is_control() && (is_unicode || character.is_ascii()) {
+        let is_special = matches!(character, '\\' | char::REPLACEMENT_CHARACTER);
+        if !is_special && !character.is_control() && (is_unicode || character.is_ascii()) {
             escaped.push(character);
         } else {
             let mut units = [0; 2];
@@ -79,15 +107,11 @@ pub(crate) fn escape(line: &str, is_unicode: bool) -> String {
     escaped
 }
 
-fn latin_1(bytes: &[u8]) -> String {
-    bytes.iter().copied().map(char::from).collect()
-}
-
 /// Lines that are neither blank nor comments, with continuations joined to them, and their numbers.
 fn logical_lines(text: &str) -> Vec<(Range<usize>, String)> {
     let mut logical: Vec<(Range<usize>, String)> = Vec::new();
     let mut continues = false;
-    for (number, natural) in (1..).zip(natural_lines(text)) {
+    for (number, natural) in (1..).zip(text.split('\n')) {
         let content = natural.trim_start_matches(is_white);
         if !continues && (content.is_empty() || content.starts_with(['#', '!'])) {
             continue;
@@ -112,19 +136,13 @@ fn logical_lines(text: &str) -> Vec<(Range<usize>, String)> {
     logical
 }
 
-/// Lines as Java ends them: by `\n`, `\r` or both.
-fn natural_lines(text: &str) -> impl Iterator<Item = &str> {
-    let mut rest = Some(text);
-    std::iter::from_fn(move || {
-        let text = rest?;
-        let Some(end) = text.find(['\n', '\r']) else {
-            rest = None;
-            return Some(text);
-        };
-        let after = &text[end..];
-        rest = Some(after.strip_prefix("\r\n").unwrap_or(&after[1..]));
-        Some(&text[..end])
-    })
+/// Lines as Java ends them: by `\n`, `\r` or both. Empty lines at the end are left out.
+fn natural_lines(bytes: &[u8]) -> Vec<&[u8]> {
+    let lines = bytes.split(|byte| *byte == b'\n');
+    let lines = lines.map(|line| line.strip_suffix(b"\r").unwrap_or(line));
+    let mut lines = Vec::from_iter(lines.flat_map(|line| line.split(|byte| *byte == b'\r')));
+    while lines.pop_if(|line| line.is_empty()).is_some() {}
+    lines
 }
 
 /// The key ends at the first separator that is not escaped.
@@ -273,13 +291,13 @@ mod tests {
     fn a_malformed_unicode_escape_names_its_line() {
         for text in ["\n\na=\\u12", "\n\na=\\u12g4", "\n\na\\u=1"] {
             let error = parse_properties(text.as_bytes()).unwrap_err();
-            assert_eq!(error, PropertiesError { line: 3 }, "{text:?}");
+            assert_eq!(error, PropertiesError::Escape(3), "{text:?}");
         }
     }
 
     #[test]
-    fn latin_1_utf_8_and_utf_16_are_decoded() {
-        for bytes in [&b"a=\xe9"[..], b"a=\xc3\xa9", b"\xff\xfea\0=\0\xe9\0"] {
+    fn an_accent_is_in_utf_8_in_marked_utf_16_or_an_escape() {
+        for bytes in [&b"a=\\u00e9"[..], b"a=\xc3\xa9", b"\xff\xfea\0=\0\xe9\0"] {
             assert_eq!(parse_properties(bytes).unwrap()[0].value, "\u{e9}");
         }
     }
@@ -287,5 +305,20 @@ mod tests {
     #[test]
     fn white_space_at_the_end_of_a_value_is_kept() {
         assert_eq!(one("a=b  "), pair("a", "b  "));
+    }
+
+    #[test]
+    fn an_edit_copies_the_kept_lines_as_bytes() {
+        for mark in [&b""[..], b"\xef\xbb\xbf"] {
+            let file = [mark, b"# \x80\x96\xd6\xd0\0\r\na=\\\r 1\rb=\xc3\xa9\n\n"].concat();
+            let edited = edit(&file, &[2], &["c=\u{e9}".to_owned()]);
+            assert_eq!(edited, b"# \x80\x96\xd6\xd0\0\nb=\xc3\xa9\nc=\\u00e9\n");
+        }
+    }
+
+    #[test]
+    fn what_an_edit_adds_is_never_refused() {
+        let edited = edit(b"", &[], &["a=\0\u{fffd}".to_owned()]);
+        assert_eq!(parse_properties(&edited).unwrap()[0].value, "\0\u{fffd}");
     }
 }

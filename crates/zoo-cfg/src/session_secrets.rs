@@ -4,9 +4,9 @@ use crate::files::text;
 use crate::library::broken_rule;
 use crate::migration::migrate_from;
 use crate::settings::{ConfigError, Settings, Warning};
-use crate::text::trim;
 use crate::values::{ReadFile, config_error};
 use replica::{SessionSecret, SessionSecrets};
+use text_file::{entries, trim};
 
 const KEY: &str = "vivarium.sessionSecretsFile";
 /// The line that stands for Apache's function.
@@ -28,9 +28,10 @@ pub(crate) fn session_secrets(
         )));
     }
     let text = text(file, read)?;
-    let lines = text.lines().map(trim).zip(1_usize..);
+    let lines = entries(&text).map_err(|error| config_error(format!("{file} {error}")))?;
     let mut secrets = Vec::new();
-    for (line, number) in lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')) {
+    for (number, line) in lines {
+        let line = trim(line);
         let at = format!("{file} line {number}");
         secrets.push(secret(line).map_err(|why| config_error(format!("{at}: {why}")))?);
         // Sessions may have their passwords from the line with its comment, or without it.

@@ -5,9 +5,10 @@ mod validator;
 use crate::keys::{Origin, find_key};
 use crate::properties::Property;
 use crate::spelling::{is_used, misspelling, restricts};
-use crate::text::{syntax_hint, trim, visible};
+use crate::text::{syntax_hint, visible};
 use std::collections::BTreeMap;
 use std::fmt;
+use text_file::trim;
 use validator::Validator;
 use vivarium_log::Level;
 

@@ -1,7 +1,7 @@
 //! Where settings come from: the command line, the environment, and the files of the machine.
 
 use crate::failover::failover_timeout;
-use crate::files::{CONFIG_MIB_MAX, read_at_most, read_file};
+use crate::latin_1_directories::adopt_latin_1_directories;
 use crate::library;
 use crate::linearizable::linearizable_reads;
 use crate::listed_secure_port::adopt_listed_secure_port;
@@ -11,9 +11,10 @@ use crate::memory::memory_limit;
 use crate::migration::migrate_from;
 use crate::observer_port::observer_port;
 use crate::peer_auth::peer_auth_rules;
+use crate::properties::is_unicode;
 use crate::session_secrets::session_secrets;
 use crate::settings::redacted;
-use crate::text::{path_syntax_hint, trim};
+use crate::text::path_syntax_hint;
 use crate::unused_tls::key_store_warnings;
 use crate::values::strict_boolean;
 use crate::{
@@ -28,9 +29,11 @@ use std::env;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use text_file::{decode, read_at_most, read_file, trim};
 use tls::TlsOptions;
-use wal_fs::DataDirectories;
 use zk_types::Membership;
+
+const CONFIG_MIB_MAX: u64 = 1;
 
 /// A server's complete configuration, from its arguments, environment and files.
 // Exhaustive, so that the binary does not compile unless it passes every field on.
@@ -125,7 +128,11 @@ pub enum LoadError {
 /// For an unreadable file, and for invalid settings.
 pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadError> {
     let (defines, mut warnings) = defines(given)?;
-    let (name, properties) = properties(arguments)?;
+    let Source {
+        name,
+        properties,
+        is_unicode,
+    } = source(arguments)?;
     if let [file] = arguments {
         warnings.extend(env_script_warnings(Path::new(file), &defines));
     }
@@ -133,7 +140,8 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
         .map_err(|error| LoadError::Config(name.clone(), error))?;
     let invalid = |error| LoadError::Config(name.clone(), with_misspellings(error, &about_keys));
     warnings.extend_from_slice(&about_keys);
-    warnings.extend(check_directories(&mut settings, &holds_data));
+    warnings.extend(directory_warnings(&settings));
+    warnings.extend(adopt_latin_1_directories(&mut settings, is_unicode));
     let read = read_file;
     let built = adopt_listed_secure_port(&mut settings, &read)
         .and_then(|()| ServerConfig::build(&settings, &read));
@@ -212,13 +220,18 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
 /// When the file cannot be read, or names no client port.
 pub fn client_port_of(file: &str) -> Result<(String, Option<TlsOptions>), LoadError> {
     let (defines, _) = defines(&[])?;
-    let (path, properties) = properties(&[file.to_owned()])?;
+    let Source {
+        name,
+        properties,
+        is_unicode,
+    } = source(&[file.to_owned()])?;
     let found = Settings::resolve(&properties, &defines).and_then(|(mut settings, _)| {
         let read = read_file;
+        adopt_latin_1_directories(&mut settings, is_unicode);
         adopt_listed_secure_port(&mut settings, &read)?;
         local_client(&settings, &read)
     });
-    found.map_err(|source| LoadError::Config(path, source))
+    found.map_err(|source| LoadError::Config(name, source))
 }
 
 /// Adds the warnings about misspelt keys that the error names, since a server that fails to start
@@ -239,22 +252,16 @@ fn with_misspellings(error: ConfigError, warnings: &[Warning]) -> ConfigError {
     }
 }
 
-/// Whether a server has run in the directory.
-fn holds_data(directory: &Path) -> bool {
-    directory.join(DataDirectories::SUBDIRECTORY).exists()
-}
-
 /// Warns about directory names that probably do not mean what their author intended.
-fn check_directories(settings: &mut Settings, holds_data: &dyn Fn(&Path) -> bool) -> Vec<Warning> {
+fn directory_warnings(settings: &Settings) -> Vec<Warning> {
     let mut warnings = Vec::new();
     for key in ["dataDir", "dataLogDir"] {
         let Some((value, place)) = settings.get(key) else {
             continue;
         };
-        let value = value.to_owned();
-        let path = Path::new(&value);
-        let name = redacted(key, &value);
-        if let Some(why) = path_syntax_hint(&value) {
+        let path = Path::new(value);
+        let name = redacted(key, value);
+        if let Some(why) = path_syntax_hint(value) {
             warnings.push(Warning::actionable(format!(
                 "{place}: {key} is read literally as the directory `{name}`: {why}"
             )));
@@ -265,22 +272,21 @@ fn check_directories(settings: &mut Settings, holds_data: &dyn Fn(&Path) -> bool
                 whole.display()
             )));
         }
-        let as_latin_1 = value.bytes().map(char::from).collect::<String>();
-        if as_latin_1 != value && !holds_data(path) && holds_data(Path::new(&as_latin_1)) {
-            // Version 0.1 read every file as ISO-8859-1.
-            warnings.push(Warning::actionable(format!(
-                "{place}: the data is still in {as_latin_1}; stop the server and rename that directory \
-                 to {value}"
-            )));
-            settings.set(key, &as_latin_1, place);
-        }
     }
     warnings
 }
 
-/// Reads the config file, or converts `PORT DATADIR ...` to properties. Also returns the source's
-/// name for errors.
-fn properties(arguments: &[String]) -> Result<(String, Vec<Property>), LoadError> {
+/// The properties of the config file, or of the arguments in its place.
+struct Source {
+    /// The name for errors.
+    name: String,
+    properties: Vec<Property>,
+    /// See [`is_unicode`].
+    is_unicode: bool,
+}
+
+/// Reads the config file, or converts `PORT DATADIR ...` to properties.
+fn source(arguments: &[String]) -> Result<Source, LoadError> {
     if let [port, data_dir, rest @ ..] = arguments {
         if port.parse::<u16>().is_err() {
             return Err(LoadError::Arguments(format!(
@@ -301,7 +307,11 @@ fn properties(arguments: &[String]) -> Result<(String, Vec<Property>), LoadError
             key: key.to_owned(),
             value: value.to_owned(),
         });
-        return Ok(("the arguments".to_owned(), properties.collect()));
+        return Ok(Source {
+            name: "the arguments".to_owned(),
+            properties: properties.collect(),
+            is_unicode: true,
+        });
     }
     let path = PathBuf::from(arguments.first().expect("clap wants at least one"));
     let bytes = read_at_most(&path, CONFIG_MIB_MAX)
@@ -314,7 +324,11 @@ fn properties(arguments: &[String]) -> Result<(String, Vec<Property>), LoadError
             let why = format!("{why}; check that this is the config file");
             Err(LoadError::Config(name, ConfigError::Rule(why)))
         }
-        None => Ok((name, properties)),
+        None => Ok(Source {
+            name,
+            properties,
+            is_unicode: is_unicode(&bytes),
+        }),
     }
 }
 
@@ -377,8 +391,7 @@ fn env_script_warnings(configuration: &Path, defines: &[Define]) -> Vec<Warning>
     let mut warnings = Vec::new();
     for name in ["zookeeper-env.sh", "java.env"] {
         let script = configuration.with_file_name(name);
-        let text = read_file(&script).unwrap_or_default();
-        let text = String::from_utf8_lossy(&text);
+        let text = decode(&read_file(&script).unwrap_or_default());
         let flags: Vec<&str> = missing_flags(&text, defines).into_iter().collect();
         if !flags.is_empty() {
             warnings.push(Warning::actionable(format!(
@@ -425,12 +438,10 @@ mod tests {
     use super::*;
     use crate::Place;
 
-    fn check(value: &str, with_data: &[&str]) -> (Settings, Vec<Warning>) {
+    fn check(value: &str) -> Vec<Warning> {
         let mut settings = Settings::default();
         settings.set("dataDir", value, Place::Line(1));
-        let holds_data = |path: &Path| with_data.iter().any(|known| Path::new(known) == path);
-        let warnings = check_directories(&mut settings, &holds_data);
-        (settings, warnings)
+        directory_warnings(&settings)
     }
 
     #[test]
@@ -445,14 +456,13 @@ mod tests {
             "C:zk",
             "C:\\zk",
         ] {
-            let (settings, warnings) = check(value, &[]);
-            assert_eq!(settings.get("dataDir"), Some((value, Place::Line(1))));
+            let warnings = check(value);
             assert!(warnings[0].matters && warnings[0].text.contains(value));
         }
         for plain in ["/x/data", "./data", "/x/#1", "/x/a b"] {
-            assert_eq!(check(plain, &[]).1, [], "{plain}");
+            assert_eq!(check(plain), [], "{plain}");
         }
-        assert!(check("data", &[]).1[0].text.contains("/data;"));
+        assert!(check("data")[0].text.contains("/data;"));
     }
 
     #[test]
@@ -493,22 +503,6 @@ mod tests {
         assert_eq!(connections_max(&["2181", "/d"]), 0);
         assert_eq!(connections_max(&["2181", "/d", "500"]), 0);
         assert_eq!(connections_max(&["2181", "/d", "500", "7"]), 7);
-    }
-
-    #[test]
-    fn data_of_version_0_1_is_found_under_the_name_that_it_read() {
-        let directory = |with_data: &[&str]| {
-            let (settings, warnings) = check("/donn\u{e9}es", with_data);
-            (
-                settings.get("dataDir").unwrap().0.to_owned(),
-                warnings.len(),
-            )
-        };
-        assert_eq!(directory(&[]), ("/donn\u{e9}es".to_owned(), 0));
-        assert_eq!(
-            directory(&["/donn\u{c3}\u{a9}es"]),
-            ("/donn\u{c3}\u{a9}es".to_owned(), 1)
-        );
     }
 
     /// `FILE` in the config stands for a file with the contents `named`.

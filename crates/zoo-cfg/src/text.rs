@@ -1,36 +1,7 @@
-//! Handles hand-edited text: encodings, invisible characters and common mistakes.
+//! Handles hand-edited text: invisible characters and common mistakes.
 
 use std::fmt::Write;
-
-/// Decodes UTF-8 or UTF-16, with or without a byte-order mark, and normalises line endings. Returns
-/// `None` for any other encoding.
-pub fn decode(bytes: &[u8]) -> Option<String> {
-    let text = decode_unicode(bytes)?;
-    Some(text.replace("\r\n", "\n").replace('\r', "\n"))
-}
-
-fn decode_unicode(bytes: &[u8]) -> Option<String> {
-    let utf_16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let pairs = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
-        String::from_utf16_lossy(&pairs.collect::<Vec<_>>())
-    };
-    match bytes {
-        [0xef, 0xbb, 0xbf, text @ ..] => String::from_utf8(text.to_vec()).ok(),
-        // Without a mark, one of the two bytes of a Latin letter is zero.
-        [0xff, 0xfe, text @ ..] | text @ [1..=0xff, 0, ..] => {
-            Some(utf_16(text, u16::from_le_bytes))
-        }
-        [0xfe, 0xff, text @ ..] | text @ [0, 1..=0xff, ..] => {
-            Some(utf_16(text, u16::from_be_bytes))
-        }
-        text => String::from_utf8(text.to_vec()).ok(),
-    }
-}
-
-/// The text without white space, control characters and invisible characters at both ends.
-pub(super) fn trim(text: &str) -> &str {
-    text.trim_matches(|character: char| character.is_whitespace() || is_invisible(character))
-}
+use text_file::is_invisible;
 
 /// The text with an escape for every invisible character.
 pub(super) fn visible(text: &str) -> String {
@@ -52,14 +23,6 @@ pub(super) fn excerpt(text: &str) -> String {
         Some((end, _)) => visible(&text[..end]) + "…",
         None => visible(text),
     }
-}
-
-fn is_invisible(character: char) -> bool {
-    let is_format = matches!(
-        character,
-        '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}'
-    );
-    character.is_control() || is_format
 }
 
 /// A hint if the value uses syntax that properties files lack: trailing comments, quotes or
@@ -113,28 +76,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_encoding_of_editors_and_shells_gives_the_same_text() {
-        let text = "dataDir=/srv/donn\u{e9}es\n";
-        let utf_16 = |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect();
-        let (little, big): (Vec<u8>, Vec<u8>) =
-            (utf_16(u16::to_le_bytes), utf_16(u16::to_be_bytes));
-        for bytes in [
-            text.as_bytes().to_vec(),
-            [b"\xef\xbb\xbf", text.as_bytes()].concat(),
-            [b"\xff\xfe", little.as_slice()].concat(),
-            [b"\xfe\xff", big.as_slice()].concat(),
-            little,
-            big,
-        ] {
-            assert_eq!(decode(&bytes).as_deref(), Some(text), "{bytes:x?}");
-        }
-        assert_eq!(decode(b"donn\xe9es"), None);
-        assert_eq!(decode(b"a\rb\r\nc\n"), Some("a\nb\nc\n".to_owned()));
-        assert_eq!(decode(b""), Some(String::new()));
-        assert_eq!(decode(b"2"), Some("2".to_owned()));
-    }
-
-    #[test]
     fn templates_leave_placeholders_and_directories_may_have_odd_names() {
         for path in ["%DATA%/zk", "{{ data_dir }}", "/srv/<name>", "@DATADIR@"] {
             assert!(path_syntax_hint(path).is_some(), "{path}");
@@ -151,8 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn invisible_characters_are_trimmed_or_escaped() {
-        assert_eq!(trim("\u{feff}\u{200b} 2\u{a0}\0\r\n"), "2");
+    fn invisible_characters_are_escaped() {
         assert_eq!(visible("data\u{200b}Dir\u{a0}"), "data\\u{200b}Dir\\u{a0}");
     }
 }

@@ -35,7 +35,7 @@ mod requests;
 pub use self::delay::TimedLine;
 pub use self::expected::ExpectedLine;
 pub use self::fact::Fact;
-pub use self::layout::escape_controls;
+pub use self::layout::{escape_controls, without_comment};
 pub use self::machines::{drop_unknown_machines, unknown_machine};
 pub use self::rare::creator;
 pub use self::read::ReadError;

@@ -5,9 +5,10 @@ use crate::zkcli::commands::Call;
 use crate::zkcli::failure::Failure;
 use crate::zkcli::watches::keep_watch;
 use serde_json::json;
+use text_file::read_file;
 use vivarium_client::{Client, Node};
 use zk_types::{Membership, is_wildcard_host};
-use zoo_cfg::{parse_properties, read_file, syntax_hint};
+use zoo_cfg::{parse_properties, syntax_hint};
 
 pub(crate) async fn config(client: &Client, call: &Call) -> Result<Answer, Failure> {
     let Node { data, stat } = if call.has("w") {

@@ -7,7 +7,6 @@ use crate::zkcli::commands::{Call, Verb};
 use crate::zkcli::completion::Completion;
 use crate::zkcli::failure::Failure;
 use crate::zkcli::reply::Reply;
-use crate::zkcli::script::{Line, Script};
 use crate::zkcli::session::ShellSession;
 use crate::zkcli::{Printer, Style, deletion, err, history, out, run_local_command, words};
 use futures::StreamExt;
@@ -20,6 +19,7 @@ use std::io::{self, IsTerminal};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use text_file::{Lines, check};
 use vivarium_client::{KeeperState, WatchedEvent};
 
 /// Runs commands until the input ends. Returns the exit code of the last failure for commands from
@@ -72,19 +72,18 @@ impl Interactive {
 
     fn run_script(&mut self) -> io::Result<()> {
         let style = self.printer.style;
-        let mut script = Script::new(io::stdin().lock())?;
-        while let Some((number, line)) = script.next_line()? {
-            let next = match line {
-                Line::Text(text) => self.run_line(&text, &mut || pipe_sink(style)),
-                Line::Latin1(text) => {
-                    err(&format!(
-                        "warning: line {number} is not UTF-8, and was read as Latin-1"
-                    ));
-                    self.run_line(&text, &mut || pipe_sink(style))
-                }
-                Line::Unreadable => Err(Failure::Sentence(format!(
-                    "line {number} was skipped: its encoding is unknown or damaged; save the \
-                     script as UTF-8, and write binary data with `set -b`"
+        let mut lines = Lines::new(io::stdin().lock());
+        for number in 1_u64.. {
+            let Some(line) = lines.next_line()? else {
+                break;
+            };
+            // Joined files have a byte-order mark in the middle.
+            let line = line.trim_start_matches('\u{feff}');
+            let next = match check(line) {
+                _ if line.trim_start().starts_with('#') => continue,
+                Ok(()) => self.run_line(line, &mut || pipe_sink(style)),
+                Err(cause) => Err(Failure::Sentence(format!(
+                    "line {number} was skipped: {cause}, and write binary data with `set -b`"
                 ))),
             };
             match next {

@@ -16,15 +16,58 @@ fn a_script_from_windows_keeps_its_wide_spaces() {
 }
 
 #[test]
-fn guessed_and_unreadable_lines_are_named() {
+fn a_command_that_is_not_utf_8_is_skipped_and_a_comment_may_hold_any_bytes() {
     let zk = Fixture::new();
-    let script = b"create /a caf\xe9\r\n\r\ncreate /b \x8eR\x93c\r\nget /a\r\nls /\r\n";
+    let script = b"create /a \xa3ukasz\r\n # \xe9\0\r\ncreate /b Zx9\0\r\n\xef\xbb\xbfls /\r\n";
     let printed = output(&zk.server.address(), &[], script);
     let error = String::from_utf8(printed.stderr).unwrap();
-    assert!(error.contains("line 1 is not UTF-8"), "{error}");
-    assert!(error.contains("line 3 was skipped"), "{error}");
-    assert_eq!(printed.stdout, "café\n[a, zookeeper]\n".as_bytes());
+    assert!(
+        error.contains("line 1 was skipped: the text is not UTF-8"),
+        "{error}"
+    );
+    assert!(
+        error.contains("line 3 was skipped: the text has a NUL"),
+        "{error}"
+    );
+    assert!(
+        !error.contains("line 2") && !error.contains("Zx9"),
+        "{error}"
+    );
+    assert_eq!(printed.stdout, b"[zookeeper]\n");
     assert_eq!(printed.status.code(), Some(1));
+}
+
+#[test]
+fn a_file_of_credentials_is_refused_with_its_line_and_is_not_quoted() {
+    let zk = Fixture::new();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let path = file.path().to_str().unwrap();
+    let unreadable = "line 2: the text is not UTF-8";
+    for (option, content, why) in [
+        ("--auth-file", &b"# \xe9\ndigest:a:Zx9\xe9"[..], unreadable),
+        (
+            "--jaas",
+            b"// \xe9\nClient { a required password=\"Zx9\xe9\"; };",
+            unreadable,
+        ),
+        (
+            "--client-configuration",
+            b"# \xe9\na.password=Zx9\xe9",
+            unreadable,
+        ),
+        ("--password-file", b"\nZx9\xe9", unreadable),
+        ("--password-file", b" \n", "is empty"),
+    ] {
+        std::fs::write(path, content).unwrap();
+        let mut arguments = vec![option, path];
+        if option == "--password-file" {
+            arguments.extend(["--user", "ann"]);
+        }
+        let printed = output(&zk.server.address(), &arguments, b"");
+        let error = String::from_utf8(printed.stderr).unwrap();
+        assert!(error.contains(why) && !error.contains("Zx9"), "{error}");
+        assert!(!printed.status.success());
+    }
 }
 
 #[test]

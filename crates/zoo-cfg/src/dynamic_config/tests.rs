@@ -42,7 +42,11 @@ fn members() -> impl Strategy<Value = Membership> {
 fn encode(text: &str, encoding: &str) -> Vec<u8> {
     let marked = format!("\u{feff}{text}");
     match encoding {
-        "Latin-1" => text.chars().map(|it| u8::try_from(it).unwrap()).collect(),
+        "Latin-1" => {
+            // Only the comment may have such a byte.
+            let text = text.replace('\u{e4}', "\\u00e4").replace('\u{a0}', " ");
+            text.chars().map(|it| u8::try_from(it).unwrap()).collect()
+        }
         "UTF-16" => marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
         "UTF-8 with a mark" => marked.into_bytes(),
         _ => text.into(),

@@ -2,7 +2,7 @@
 
 /// The line without its comment. A `#` is data within quotes, or within a word such as the
 /// connection `c1->s2:client#3`.
-pub(super) fn without_comment(line: &str) -> &str {
+pub fn without_comment(line: &str) -> &str {
     let (mut is_quoted, mut before) = (false, ' ');
     let mut letters = line.char_indices();
     while let Some((at, letter)) = letters.next() {

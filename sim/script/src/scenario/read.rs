@@ -63,7 +63,6 @@ impl Scenario {
             noise: NoiseRules::silent(),
         });
         scenario.script.knobs.has_scripted_faults = true;
-        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         // A later line may make room again, so only the final number counts.
         let mut too_many_since = None;
         let mut set_by = BTreeMap::new();
