@@ -1,13 +1,13 @@
 //! The bytes of every message between replicas, as release 0.1.12 writes them. A rolling upgrade
 //! needs this release to write and to read the same bytes.
 
-use super::{LearnerMessage, Relay, RouteId};
-use crate::digests::{Message as Digest, Origin};
+use super::digest::{Message as Digest, Origin};
+use super::status::{Message as Status, Row};
+use super::{Direction, FromLearner, Inbound, Relay, RouteId};
 use crate::messages::{
-    ForwardedRequest, FromLeader, REJOIN, RENEW, RESTORE, Renewal, RequestTag, Scope, TTL_NODES,
-    ToLeader, Verdict, WireRefusal, decode, encode,
+    ForwardedRequest, FromLeader, Renewal, RequestTag, Scope, ToLeader, Verdict, WireRefusal,
 };
-use crate::status::{Message as Status, Row};
+use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt::Debug;
@@ -16,7 +16,7 @@ use server_metrics::status::{MemberRole, MemberStatus, ServerLoad};
 use session::lease::{Activity, ActivityTable, Terms};
 use std::{format, vec};
 use zk_proto::OpCode;
-use zk_types::{Bytes, Epoch, Identity, ServerId, SessionId, Zxid};
+use zk_types::{Bytes, Epoch, ErrorCode, Identity, ServerId, SessionId, Zxid};
 use znode_tree::RestoreStep;
 
 const TAG: RequestTag = RequestTag(300);
@@ -66,37 +66,49 @@ fn write(op: OpCode, allows_ttl_nodes: bool) -> ToLeader {
         session: SESSION,
         scope: Scope::Local,
         cxid: 9,
-        opcode: op.code() + if allows_ttl_nodes { TTL_NODES } else { 0 },
+        op,
+        allows_ttl_nodes,
         identities: Arc::from([identity]),
         body: Bytes::from([0xfe, 0xff]),
     })
 }
 
 fn restore(steps: Vec<RestoreStep>) -> ToLeader {
-    ToLeader::Request(ForwardedRequest::of_server(TAG, RESTORE, &steps))
+    ToLeader::Restore { tag: TAG, steps }
 }
 
 fn rejoin(sessions: Vec<(SessionId, i32)>) -> ToLeader {
-    ToLeader::Request(ForwardedRequest::of_server(TAG, REJOIN, &(sessions, true)))
+    ToLeader::Rejoin { tag: TAG, sessions }
 }
 
 fn renew(has_clients: bool, table: Option<ActivityTable>) -> ToLeader {
+    let table = table.map(Box::new);
     let renewal = Renewal { has_clients, table };
-    ToLeader::Request(ForwardedRequest::of_server(TAG, RENEW, &renewal))
+    ToLeader::Renew { tag: TAG, renewal }
+}
+
+fn read(direction: Direction, hex: &str) -> Option<Inbound> {
+    Inbound::decode(direction, &bytes(hex))
 }
 
 /// Checks a learner's message in both directions, by itself and with a route.
 #[track_caller]
 fn assert_request(message: ToLeader, hex: &str) {
     for (suffix, route) in [("", None), (" e8 07", Some(ROUTE))] {
-        let read = LearnerMessage::decode(&bytes(&format!("{hex}{suffix}")));
-        let Some((LearnerMessage::Request(read), read_route)) = read else {
+        let read = read(Direction::Up, &format!("{hex}{suffix}"));
+        let Some(Inbound::FromLearner(FromLearner::Request(read), read_route)) = read else {
             panic!("{hex}{suffix} is no request");
         };
         assert_same(&read, &message);
         assert!(read_route == route);
     }
-    assert_eq!(encode(&message)[..], bytes(hex)[..]);
+    assert!(read(Direction::Through, hex).is_none());
+    let encoded = message.encode();
+    assert_eq!(encoded[..], bytes(hex)[..]);
+    assert_eq!(
+        ROUTE.append_to(&encoded)[..],
+        bytes(&format!("{hex} e8 07"))[..]
+    );
 }
 
 #[test]
@@ -168,13 +180,33 @@ fn a_request_with_an_unknown_opcode_keeps_its_tag_and_route() {
     for opcode in ["d5 0f", "9e 9c 01", "9e 9c 81 80 08"] {
         let hex = format!("00 ac 02 0e 00 12 {opcode} 00 01 ff e8 07");
         assert!(matches!(
-            LearnerMessage::decode(&bytes(&hex)),
-            Some((
-                LearnerMessage::Request(ToLeader::Request(ForwardedRequest { tag: TAG, .. })),
+            read(Direction::Up, &hex),
+            Some(Inbound::FromLearner(
+                FromLearner::Unreadable(TAG, ErrorCode::Unimplemented),
                 Some(ROUTE)
             ))
         ));
     }
+}
+
+#[test]
+fn a_malformed_request_of_a_server_is_refused_unless_it_is_a_renewal() {
+    let malformed = |opcode| {
+        read(
+            Direction::Up,
+            &format!("00 ac 02 00 00 00 {opcode} 00 01 09"),
+        )
+    };
+    for (opcode, expected) in [
+        ("cf 0f", ErrorCode::MarshallingError),
+        ("d1 0f", ErrorCode::Unimplemented),
+    ] {
+        assert!(matches!(
+            malformed(opcode),
+            Some(Inbound::FromLearner(FromLearner::Unreadable(TAG, code), None)) if code == expected
+        ));
+    }
+    assert!(malformed("d3 0f").is_none());
 }
 
 #[test]
@@ -213,8 +245,11 @@ fn answers_of_the_leader() {
         (FromLeader::Activity(table()), &format!("05 {TABLE}")),
         (FromLeader::ActivityChanges(table()), &format!("06 {TABLE}")),
     ] {
-        assert_eq!(encode(&message)[..], bytes(hex)[..]);
-        assert_same(&decode::<FromLeader>(&bytes(hex)).unwrap(), &message);
+        assert_eq!(message.encode()[..], bytes(hex)[..]);
+        let Some(Inbound::FromLeader(read)) = read(Direction::Down, hex) else {
+            panic!("{hex} is no answer");
+        };
+        assert_same(&read, &message);
     }
 }
 
@@ -244,11 +279,15 @@ fn digests() {
         (Digest::Verified { zxid }, "7d 06 82 80 80 80 10"),
     ] {
         assert_eq!(message.encode()[..], bytes(hex)[..]);
-        assert_eq!(Digest::decode(&bytes(hex)).unwrap(), message);
+        assert!(matches!(
+            read(Direction::Down, hex),
+            Some(Inbound::DigestFromLeader(read)) if read == message
+        ));
         for (suffix, route) in [("", None), (" e8 07", Some(ROUTE))] {
             assert!(matches!(
-                LearnerMessage::decode(&bytes(&format!("{hex}{suffix}"))),
-                Some((LearnerMessage::Digest(read), on)) if read == message && on == route
+                read(Direction::Up, &format!("{hex}{suffix}")),
+                Some(Inbound::FromLearner(FromLearner::Digest(read), on))
+                    if read == message && on == route
             ));
         }
     }
@@ -277,7 +316,9 @@ fn relays() {
         (Relay::Received { sessions }, "7f 09 01 0e 82 80 80 80 10"),
     ] {
         assert_eq!(message.encode()[..], bytes(hex)[..]);
-        let read = Relay::decode(&bytes(hex)).unwrap();
+        let Some(Inbound::Relay(read)) = read(Direction::Through, hex) else {
+            panic!("{hex} is no relay");
+        };
         assert_eq!(read.encode()[..], bytes(hex)[..]);
     }
 }
@@ -321,6 +362,8 @@ fn status() {
                05 05 06 00 00 00 \
                01 04 04 00 00 00";
     assert_eq!(message.encode()[..], bytes(hex)[..]);
-    let read = Status::decode(&bytes(hex)).unwrap();
+    let Some(Inbound::Status(read)) = read(Direction::Through, hex) else {
+        panic!("it is no status");
+    };
     assert_eq!(read.encode()[..], bytes(hex)[..]);
 }

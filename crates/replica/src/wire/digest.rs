@@ -1,12 +1,9 @@
 //! The messages of a digest comparison, as `docs/formats/peer-wire.md` describes them.
 
-use crate::messages::{decode, encode};
+use super::{DIGEST, encode};
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use zk_types::{Bytes, ServerId, Zxid};
-
-/// The first byte of these messages.
-const FIRST_BYTE: u8 = 0x7d;
 
 /// The order of the variants is part of the wire format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,17 +43,13 @@ pub(crate) struct Origin {
 
 impl Origin {
     /// Whether the tree may have inherited an error that was made after `zxid`.
-    pub(super) fn is_copied_after(self, zxid: Zxid) -> bool {
+    pub(crate) fn is_copied_after(self, zxid: Zxid) -> bool {
         self.copied_at.is_some_and(|copied_at| copied_at > zxid)
     }
 }
 
 impl Message {
     pub(crate) fn encode(&self) -> Bytes {
-        encode(&(FIRST_BYTE, self))
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Option<Message> {
-        decode(bytes.strip_prefix(&[FIRST_BYTE])?).ok()
+        encode(&(DIGEST, self))
     }
 }

@@ -1,12 +1,10 @@
 //! The message of the status exchange; see `docs/formats/peer-wire.md`.
 
+use super::STATUS;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use server_metrics::status::{MemberRole, MemberStatus, ServerLoad, wire};
 use zk_types::{Bytes, ServerId, Zxid};
-
-/// The first byte of these messages.
-pub(crate) const FIRST_BYTE: u8 = 0x7e;
 
 /// A learner's report on itself and its observers, or the leader's table of all members. New fields
 /// go at the end.
@@ -48,11 +46,7 @@ impl Row {
 
 impl Message {
     pub(crate) fn encode(&self) -> Bytes {
-        [&[FIRST_BYTE], &*wire::encode(self)].concat().into()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Option<Message> {
-        wire::decode(bytes.strip_prefix(&[FIRST_BYTE])?)
+        [&[STATUS], &*wire::encode(self)].concat().into()
     }
 
     pub(crate) fn row(&self, id: ServerId) -> Option<&Row> {
