@@ -31,15 +31,27 @@ const CHECKED_CRATES: [&str; 14] = [
 
 const CHECKED_SIMULATOR_CRATES: [&str; 1] = ["sim/trace"];
 
-/// The directory and struct name of each state machine in `replica`. Only `replica.rs` may connect
-/// them.
-const MACHINES: [(&str, &str); 5] = [
+/// The module and struct name of each part of `replica` that owns its state. Only `replica.rs` may
+/// connect them.
+const MACHINES: [(&str, &str); 13] = [
     ("endpoints", "Endpoints"),
     ("clients", "Clients"),
     ("order", "Order"),
     ("leader", "Leader"),
     ("state", "State"),
+    ("commits", "Commits"),
+    ("data_limit", "DataLimit"),
+    ("listings", "Listings"),
+    ("monitor", "Monitor"),
+    ("observers", "Observers"),
+    ("pool", "Pool"),
+    ("receipts", "Receipts"),
+    ("uplink", "Uplink"),
 ];
+
+/// The queues between those parts. They import the types that they carry, but their fields are
+/// private too.
+const QUEUES: [(&str, &str); 2] = [("agenda", "Agenda"), ("submissions", "Submissions")];
 
 /// The path of a module within its crate; the root is empty.
 type Module = Vec<String>;
@@ -246,12 +258,12 @@ fn isolation_errors(
             }
         }
     }
-    for (folder, name) in MACHINES {
+    for (folder, name) in MACHINES.into_iter().chain(QUEUES) {
         let source = sources.get(&vec![folder.to_owned()]);
         let source = source.map_or("", String::as_str);
         let fields = source.split_once(&format!("pub(crate) struct {name} {{"));
         match fields.and_then(|(_, rest)| rest.split_once("\n}")) {
-            None => errors.push(format!("{folder}/mod.rs has no struct {name}")),
+            None => errors.push(format!("module `{folder}` has no struct {name}")),
             Some((fields, _)) if fields.contains("\n    pub") => {
                 errors.push(format!("a field of {name} is not private"));
             }

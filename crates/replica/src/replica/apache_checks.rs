@@ -4,7 +4,7 @@
 //! The server withdraws from the protocol, and does not merely turn its clients away. Otherwise it
 //! would help other servers to a quorum, and they would serve that data.
 
-use super::{Replica, Work};
+use super::Replica;
 use crate::io::Output;
 use crate::migration::CutoverCheck;
 use crate::report::Mode;
@@ -69,8 +69,8 @@ impl Replica {
             && self.apache_checks.need == Some(Need::OldEnsemble)
         {
             self.apache_checks.need = None;
-            if !self.memory.is_outgrown {
-                self.work.push_back(Work::Zab(ZabInput::Return));
+            if self.data_limit.outgrown().is_none() {
+                self.agenda.zab(ZabInput::Return);
             }
         }
     }
@@ -111,7 +111,7 @@ impl Replica {
             self.clients.on_role(self.now, Role::Looking);
         }
         if self.apache_checks.need.replace(need).is_none() {
-            self.work.push_back(Work::Zab(ZabInput::Withdraw));
+            self.agenda.zab(ZabInput::Withdraw);
         }
     }
 }

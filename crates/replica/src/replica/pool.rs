@@ -1,37 +1,13 @@
 //! Keeps the clients within their memory pool. Requests wait first (`clients/intake.rs`,
 //! `order/memory.rs`). If that is not enough, the cache is dropped, and then the largest consumers
-//! are disconnected. Source: ADR 0022.
-//!
-//! Watches and identities are *retained*: unlike buffers, they do not drain while requests wait. So
-//! they may take only half of the pool, and another quarter for the watches that clients bring from
-//! other servers.
+//! are disconnected; `crate::pool` ranks them. Source: ADR 0022.
 
 use super::Replica;
 use crate::api::ConnId;
 use crate::io::Output;
 use crate::notice::{MemoryPressure, Notice};
-use alloc::collections::{BTreeMap, BinaryHeap};
+use alloc::collections::BinaryHeap;
 use zk_types::mutant;
-
-/// What a client retained before memory became scarce counts for this fraction of its size.
-/// Otherwise hundreds of small leaks would displace a cache that has not grown.
-const ESTABLISHED_DIVISOR: usize = 8;
-
-#[derive(Clone)]
-pub(super) struct Pool {
-    bytes: usize,
-    /// What each connection retained when the total reached a quarter of the pool.
-    established: Option<BTreeMap<ConnId, usize>>,
-}
-
-impl Pool {
-    pub(super) fn new(bytes: usize) -> Pool {
-        Pool {
-            bytes,
-            established: None,
-        }
-    }
-}
 
 /// The state of the clients' memory pool, in bytes. Not a stable API.
 #[doc(hidden)]
@@ -57,20 +33,15 @@ impl Replica {
             used: self.bytes_besides_replies()
                 + self.order.backlog_bytes()
                 + self.order.cached_bytes(),
-            capacity: self.memory.pool.bytes + self.order.extra_reply_bytes(),
+            capacity: self.pool.capacity() + self.order.extra_reply_bytes(),
         }
     }
 
     /// Adapts the pool to the size of the data, at the end of a batch.
     pub(super) fn resize_pool(&mut self) {
-        let bytes = self
-            .memory
-            .budget
-            .pool(self.data_bytes(), self.clients.connection_count());
-        self.memory.pool.bytes = bytes;
-        if self.retained_bytes() < bytes / 5 {
-            self.memory.pool.established = None;
-        }
+        let connections = self.clients.connection_count();
+        let bytes = self.budget.pool(self.data_bytes(), connections);
+        self.pool.resize(bytes, self.retained_bytes());
         self.enforce_pool(None);
         self.order.set_pool(bytes, self.bytes_besides_replies());
     }
@@ -81,7 +52,7 @@ impl Replica {
     pub(super) fn enforce_pool(&mut self, sender: Option<ConnId>) {
         let used =
             self.bytes_besides_replies() + self.order.backlog_bytes() + self.order.cached_bytes();
-        if used > self.memory.pool.bytes / 4 || self.clients.has_too_many_long_frames() {
+        if self.pool.is_scarce(used) || self.clients.has_too_many_long_frames() {
             self.relieve_pool(sender);
         }
     }
@@ -89,14 +60,10 @@ impl Replica {
     #[cold]
     fn relieve_pool(&mut self, sender: Option<ConnId>) {
         self.route_effects();
-        let pool = &self.memory.pool;
-        if pool.established.is_none() && self.retained_bytes() > pool.bytes / 4 {
-            let watches = self.state.watches();
-            let all = self.clients.usage_by_connection();
-            let retained =
-                all.map(|(conn, usage)| (conn, usage.identities + watches.bytes_of(conn)));
-            self.memory.pool.established = Some(retained.collect());
-        }
+        let watches = self.state.watches();
+        let all = self.clients.usage_by_connection();
+        let retained = all.map(|(conn, usage)| (conn, usage.identities + watches.bytes_of(conn)));
+        self.pool.establish(self.retained_bytes(), retained);
         if self.has_shortage(Shortage::Total) {
             self.order.clear_cache();
         }
@@ -142,8 +109,8 @@ impl Replica {
     fn has_shortage(&self, shortage: Shortage) -> bool {
         match shortage {
             Shortage::Retained => {
-                let pool = self.memory.pool.bytes;
-                self.retained_bytes() > pool / 2 + self.order.restored_watch_bytes().min(pool / 4)
+                let restored = self.order.restored_watch_bytes();
+                self.pool.retains_too_much(self.retained_bytes(), restored)
             }
             Shortage::Total => {
                 let ClientMemory { used, capacity } = self.client_memory();
@@ -154,20 +121,17 @@ impl Replica {
 
     /// The connections by their part in a shortage.
     fn consumers(&self, shortage: Shortage, sender: Option<ConnId>) -> BinaryHeap<(usize, ConnId)> {
-        let established = self.memory.pool.established.as_ref();
         let all = self.clients.usage_by_connection();
         all.map(|(conn, usage)| {
             let retained = usage.identities + self.state.watches().bytes_of(conn);
-            let earlier = established.and_then(|all| all.get(&conn));
-            let mut excused = earlier.map_or(0, |earlier| retained.min(*earlier));
-            let mut bytes = retained;
+            let (mut buffered, mut granted) = (0, 0);
             if shortage == Shortage::Total {
                 // The sender is making progress, so a stalled frame of the same size goes first.
-                bytes +=
+                buffered =
                     (usage.input >> u8::from(sender == Some(conn))) + self.order.bytes_of(conn);
-                excused += self.order.granted_bytes_of(conn);
+                granted = self.order.granted_bytes_of(conn);
             }
-            (bytes - excused + excused / ESTABLISHED_DIVISOR, conn)
+            (self.pool.blame(conn, retained, buffered, granted), conn)
         })
         .collect()
     }

@@ -13,16 +13,16 @@ impl Replica {
     fn meters(&self) -> [&Meter; 4] {
         [
             self.order.meter(),
-            &self.submissions.meter,
-            &self.commits.meter,
-            &self.words.meter,
+            self.submissions.meter(),
+            self.commits.meter(),
+            self.listings.meter(),
         ]
     }
 
     pub(super) fn is_turn_due(&self) -> bool {
         self.order.awaits_turn()
             || !self.submissions.is_empty()
-            || !self.words.waiting.is_empty()
+            || !self.listings.is_empty()
             || !self.commits.is_empty()
             || self.meters().into_iter().any(Meter::is_low)
     }
@@ -30,9 +30,9 @@ impl Replica {
     /// Waiting submissions follow in [`Replica::settle`], when ZAB's outputs are drained.
     pub(super) fn begin_turn(&mut self) {
         self.order.begin_turn();
-        self.submissions.meter.begin_turn();
-        self.commits.meter.begin_turn();
-        self.words.meter.begin_turn();
+        self.submissions.begin_turn();
+        self.commits.begin_turn();
+        self.listings.begin_turn();
         self.continue_words();
         self.drop_disconnected_submissions();
         // Before applying too, because connections that resume after a write could use up every

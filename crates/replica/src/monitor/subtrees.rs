@@ -18,7 +18,7 @@ const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// The largest subtrees, for as long as `top` is running or the memory is full.
 #[derive(Clone)]
-pub(crate) struct Subtrees {
+pub(super) struct Subtrees {
     /// The survey in progress, and when it began.
     running: Option<(Survey, Instant)>,
     /// The tree's last zxid when the last survey began.
@@ -29,7 +29,7 @@ pub(crate) struct Subtrees {
 }
 
 impl Subtrees {
-    pub(crate) fn new(now: Instant) -> Subtrees {
+    pub(super) fn new(now: Instant) -> Subtrees {
         Subtrees {
             running: None,
             surveyed: None,
@@ -38,16 +38,16 @@ impl Subtrees {
         }
     }
 
-    pub(crate) fn result(&self) -> Option<&(Vec<Subtree>, bool)> {
+    pub(super) fn result(&self) -> Option<&(Vec<Subtree>, bool)> {
         self.result.as_ref()
     }
 
-    pub(crate) fn next_deadline(&self) -> Option<Instant> {
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.running.is_some().then_some(self.next_step)
     }
 
     /// Takes a step if one is due. Returns whether there is a new result.
-    pub(crate) fn advance(&mut self, now: Instant, tree: &Tree) -> bool {
+    pub(super) fn advance(&mut self, now: Instant, tree: &Tree) -> bool {
         let is_current = self.running.is_none() && self.surveyed == Some(tree.last_zxid());
         if now < self.next_step || is_current {
             return false;
