@@ -1,5 +1,5 @@
-//! The four-letter words that list connections, watches or ephemeral znodes. They run one at a time,
-//! in slices, within a budget per turn.
+//! The four-letter words that list connections, watches or ephemeral znodes. They run one at a
+//! time, in slices, within a budget per turn.
 
 use crate::api::ConnId;
 use crate::work::{self, Meter};

@@ -1,4 +1,5 @@
-//! The size of the clients' memory pool, and each connection's part in a shortage. Source: ADR 0022.
+//! The size of the clients' memory pool, and each connection's part in a shortage. Source: ADR
+//! 0022.
 //!
 //! Watches and identities are *retained*: unlike buffers, they do not drain while requests wait. So
 //! they may take only half of the pool, and another quarter for the watches that clients bring from

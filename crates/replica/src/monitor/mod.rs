@@ -1,5 +1,5 @@
-//! Measures this server's rates and load, and surveys its tree. It needs a timer only during `top` or
-//! a survey, because heartbeats wake an idle server anyway.
+//! Measures this server's rates and load, and surveys its tree. It needs a timer only during `top`
+//! or a survey, because heartbeats wake an idle server anyway.
 
 mod subtrees;
 
