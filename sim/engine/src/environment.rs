@@ -4,7 +4,6 @@ use crate::event::Event;
 use crate::net::Net;
 use crate::playback::Playback;
 use sim_core::internal::{Micros, Noise, Queue};
-use sim_model::collections::SortedMap;
 use sim_model::wire::Tap;
 use sim_script::fault::Fault;
 use sim_script::names::Machine;
@@ -13,7 +12,7 @@ use sim_script::script::Ask;
 use sim_script::settings::Settings;
 use sim_trace::hash::TraceHash;
 use sim_trace::notes::Notes;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Phase {
@@ -54,7 +53,7 @@ pub(crate) struct Environment {
     pub(crate) taps: Vec<Tap>,
     pub(crate) trace_hash: TraceHash,
     pub(crate) notes: Notes,
-    pub(crate) counters: SortedMap<&'static str, u64>,
+    pub(crate) counters: BTreeMap<&'static str, u64>,
     /// Present if the run plays a scenario.
     pub(crate) playback: Option<Box<Playback>>,
 }
@@ -75,7 +74,7 @@ impl Environment {
             taps: Vec::new(),
             trace_hash: TraceHash::default(),
             notes: Notes::new(trace, settings.servers, settings.clients),
-            counters: SortedMap::new(),
+            counters: BTreeMap::new(),
             playback: None,
             settings,
             noise,

@@ -12,7 +12,6 @@ mod files;
 mod tests;
 
 use crate::bytes::Bytes;
-use crate::collections::SortedSet;
 use crate::evidence::DurableDisk;
 pub use copies::Files;
 use files::{
@@ -20,6 +19,7 @@ use files::{
     parse_record, promise_of, segment_header, snapshot_point,
 };
 pub use files::{newest_slot, sealed};
+use std::collections::BTreeSet;
 use std::fmt;
 use wal::{Directory, File};
 
@@ -364,7 +364,7 @@ impl Image {
 
     /// The zxid of the newest snapshot that a server can load, or 0. That may not be the base, of
     /// which only the header is verified.
-    pub fn newest_sound_snapshot(&self, disk: &impl DurableDisk, corrupt: &SortedSet<File>) -> u64 {
+    pub fn newest_sound_snapshot(&self, disk: &impl DurableDisk, corrupt: &BTreeSet<File>) -> u64 {
         let named = self
             .manifest
             .iter()

@@ -14,7 +14,6 @@
 pub mod acl;
 pub mod bytes;
 pub mod chain;
-pub mod collections;
 pub mod describe;
 pub mod evidence;
 pub mod image;

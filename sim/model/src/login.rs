@@ -6,7 +6,6 @@ pub mod digest_md5;
 use self::digest_md5::{Response, directive};
 use crate::acl::{Caller, Id};
 use crate::bytes::Bytes;
-use crate::collections::SortedMap;
 use crate::evidence::KEEPER_FLAGS;
 use crate::model::code;
 use crate::wire::Request;
@@ -19,6 +18,7 @@ use sim_script::policy::{
     SUPER_LOGIN, X509_SUPER,
 };
 use smol_str::SmolStr;
+use std::collections::BTreeMap;
 
 /// A request that authenticates.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,7 +56,7 @@ pub struct Logins {
     caller: Caller,
     /// Earlier callers, each with the first frame that it does not apply to.
     before: Vec<(usize, Caller)>,
-    expected: SortedMap<usize, Expected>,
+    expected: BTreeMap<usize, Expected>,
     exchange: DigestStage,
     /// The nonce of the challenge, once the client has received it.
     nonce: Option<String>,

@@ -11,10 +11,10 @@ pub use self::expect::Writer;
 use self::paths::{Paths, Touched};
 pub use self::quota::{Excess, QUOTAS, quota_of};
 use crate::acl::{Acl, Caller};
-use crate::collections::{SortedMap, SortedSet};
 use crate::txn::{Change, Created, Mortality};
 use crate::wire::WireStat;
 use smol_str::SmolStr;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 /// Error codes that the model gives.
@@ -173,12 +173,12 @@ pub struct Effect {
 pub struct Model {
     paths: Paths,
     /// By session: its ephemeral nodes.
-    owned: SortedMap<i64, SortedSet<SmolStr>>,
+    owned: BTreeMap<i64, BTreeSet<SmolStr>>,
     /// Open sessions and their timeouts.
-    pub sessions: SortedMap<i64, i32>,
+    pub sessions: BTreeMap<i64, i32>,
     /// The zxids at which the number of open sessions changed, and that number.
     session_counts: Vec<(u64, usize)>,
-    pub closed: SortedSet<i64>,
+    pub closed: BTreeSet<i64>,
     /// The effects of the transaction that is being applied.
     effects: Vec<Effect>,
 }
@@ -193,10 +193,10 @@ impl Model {
     pub fn new(root_age: i32) -> Self {
         let mut model = Model {
             paths: Paths::default(),
-            owned: SortedMap::new(),
-            sessions: SortedMap::new(),
+            owned: BTreeMap::new(),
+            sessions: BTreeMap::new(),
             session_counts: vec![(0, 0)],
-            closed: SortedSet::new(),
+            closed: BTreeSet::new(),
             effects: Vec::new(),
         };
         for path in BUILT_IN {
@@ -444,10 +444,10 @@ impl Model {
         }
         self.closed.insert(session);
         let expected = self.owned.remove(&session).unwrap_or_default();
-        if !expected.iter().eq(paths.iter().collect::<SortedSet<_>>()) {
+        if !expected.iter().eq(paths.iter().collect::<BTreeSet<_>>()) {
             return Err(Impossible(format!(
                 "session {session:#x} owns [{}], but its end deletes [{}]",
-                expected.iter().as_slice().join(", "),
+                Vec::from_iter(expected).join(", "),
                 paths.join(", ")
             )));
         }

@@ -6,7 +6,6 @@ mod lists;
 use crate::timeline::Timeline;
 use sim_model::acl::{Acl, Caller, perms};
 use sim_model::bytes::{Bytes, Malformed};
-use sim_model::collections;
 use sim_model::evidence::{FEATURES, KEEPER_FLAGS, TOP};
 use sim_model::model::{CONFIG, Node, code, is_valid_path};
 use sim_model::query::Query;
@@ -235,7 +234,7 @@ fn result_opcode(part: &Request) -> i32 {
 }
 
 fn is_same_set<T: Ord>(mut one: Vec<T>, mut other: Vec<T>) -> bool {
-    collections::sort(&mut one);
-    collections::sort(&mut other);
+    one.sort();
+    other.sort();
     one == other
 }

@@ -3,7 +3,6 @@
 use crate::rule::Rule;
 pub use crate::wrong_result::Expected;
 use sim_core::internal::Micros;
-use sim_model::collections;
 use sim_model::wire::{Exchange, Frame, FrameKind};
 use sim_script::names::{client_name, server_name};
 use sim_script::scenario::Verdict;
@@ -114,7 +113,7 @@ impl Violation {
         } else {
             self.roles.to_vec()
         };
-        collections::sort(&mut roles);
+        roles.sort();
         let relations: Vec<&str> = self.zxids.windows(2).map(relation).collect();
         let mut parts = vec![
             self.short().to_owned(),

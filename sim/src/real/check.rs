@@ -3,7 +3,6 @@
 use super::{Conversation, Evidence, Sender};
 use crate::real::logs::committed;
 use sim_core::internal::Micros;
-use sim_model::collections::{SortedMap, SortedSet};
 use sim_model::login::Logins;
 use sim_model::wire::{FrameKind, Tap};
 use sim_oracles::history::Writes;
@@ -18,6 +17,7 @@ use sim_script::names::{client_name, server_name};
 use sim_script::policy::{Origin, Policy};
 use sim_script::scenario::Verdict;
 use sim_script::settings::Locality;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 /// The rate of a clock without drift, in parts per million.
@@ -73,7 +73,7 @@ fn run_oracles(evidence: &Evidence, finding: &mut Finding) -> Result<(), Violati
     // The log and `began_ms` have whole milliseconds, so a proposal's time is known only to within
     // one.
     let lifetimes = |offset_ms: i64| {
-        Lifetimes::new(&timeline, &writes, &SortedSet::new(), |zxid| {
+        Lifetimes::new(&timeline, &writes, &BTreeSet::new(), |zxid| {
             let index = timeline.find(zxid)?;
             let entry = timeline.moments[index].entry.as_ref()?;
             let since = entry.time + offset_ms - evidence.began_ms;
@@ -127,7 +127,7 @@ fn tap(conversation: &Conversation) -> Result<Tap, Violation> {
     Ok(tap)
 }
 
-fn terms(evidence: &Evidence) -> SortedMap<u32, Term> {
+fn terms(evidence: &Evidence) -> BTreeMap<u32, Term> {
     let terms = evidence.leaders.iter().map(|led| {
         let term = Term {
             server: led.server,

@@ -5,13 +5,13 @@
 use super::{LogFile, Target};
 use sim_model::bytes::{Bytes, Malformed};
 use sim_model::chain::chain_after;
-use sim_model::collections::{SortedMap, SortedSet};
 use sim_model::image::{newest_slot, sealed};
 use sim_model::txn;
 use sim_oracles::log_matching::follows;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::names::{server_name, zxid_name};
+use std::collections::{BTreeMap, BTreeSet};
 use zk_types::{Chain, Record, RecordBody, Zxid};
 
 const SEGMENT_HEADER_BYTES: usize = 64;
@@ -137,7 +137,7 @@ fn apache_entry(rest: &mut Bytes<'_>) -> Result<Record, Malformed> {
 
 /// Checks that all servers have the same record for each zxid.
 fn check_agreement(all: &[Vec<Record>]) -> Result<(), Violation> {
-    let mut known: SortedMap<Zxid, (usize, &Record)> = SortedMap::new();
+    let mut known: BTreeMap<Zxid, (usize, &Record)> = BTreeMap::new();
     for (server, records) in all.iter().enumerate() {
         for record in records {
             let (other, first) = *known.entry(record.zxid).or_insert((server, record));
@@ -161,13 +161,13 @@ fn check_agreement(all: &[Vec<Record>]) -> Result<(), Violation> {
 
 /// The longest history that leads from the beginning to a record that most servers have.
 fn longest_chain(all: &[Vec<Record>]) -> Result<Vec<Record>, Violation> {
-    let mut distinct: SortedMap<(Zxid, u64), (&Record, usize)> = SortedMap::new();
+    let mut distinct: BTreeMap<(Zxid, u64), (&Record, usize)> = BTreeMap::new();
     for record in all.iter().flatten() {
         let key = (record.zxid, record.chain.0);
         distinct.entry(key).or_insert((record, 0)).1 += 1;
     }
     // For records with a history back to the beginning: the record before.
-    let mut predecessors: SortedMap<(Zxid, u64), (Zxid, u64)> = SortedMap::new();
+    let mut predecessors: BTreeMap<(Zxid, u64), (Zxid, u64)> = BTreeMap::new();
     let mut last = (Zxid::ZERO, 0);
     for (key, (record, servers)) in &distinct {
         let starts = [(Zxid::ZERO, 0)];
@@ -221,7 +221,7 @@ fn continues(previous: &(Zxid, u64), record: &Record) -> bool {
 fn held_by_majority(all: &[Vec<Record>]) -> Vec<Record> {
     let bounds = |records: &&Vec<Record>| Some((records.first()?.zxid, records.last()?.zxid));
     let spans: Vec<(Zxid, Zxid)> = all.iter().filter_map(|records| bounds(&records)).collect();
-    let mut held: SortedMap<Zxid, (&Record, usize)> = SortedMap::new();
+    let mut held: BTreeMap<Zxid, (&Record, usize)> = BTreeMap::new();
     for record in all.iter().flatten() {
         held.entry(record.zxid).or_insert((record, 0)).1 += 1;
     }
@@ -236,7 +236,7 @@ fn held_by_majority(all: &[Vec<Record>]) -> Vec<Record> {
         .map(|(_, (record, _))| (*record).clone())
         .collect();
     let last = history.last().map_or(0, |record| record.zxid.0 >> 32);
-    let present: SortedSet<u64> = history.iter().map(|record| record.zxid.0).collect();
+    let present: BTreeSet<u64> = history.iter().map(|record| record.zxid.0).collect();
     let markers = (1..=last).map(|epoch| epoch << 32);
     history.extend(
         markers

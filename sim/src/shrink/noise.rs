@@ -6,7 +6,7 @@ use super::Shrinker;
 use crate::run::run_script_with_tape;
 use crate::shrink::ddmin::ddmin;
 use sim_core::internal::{Domain, Key, Rule};
-use sim_model::collections::SortedSet;
+use std::collections::BTreeSet;
 
 /// A domain with more draws is not shrunk draw by draw.
 const DRAWS_MAX: usize = 4_000;
@@ -44,7 +44,7 @@ impl Shrinker<'_> {
             return;
         }
         let (_, tape, _) = run_script_with_tape(&self.best);
-        let drawn: SortedSet<Key> = tape
+        let drawn: BTreeSet<Key> = tape
             .into_iter()
             .filter(|(of, _)| *of == domain)
             .map(|(_, key)| key)

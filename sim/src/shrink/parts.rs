@@ -4,10 +4,10 @@
 use super::Shrinker;
 use crate::shrink::ddmin::ddmin;
 use client_core::ClientRequest;
-use sim_model::collections::SortedSet;
 use sim_script::fault::Fault;
 use sim_script::scenario::{drop_unknown_machines, unknown_machine};
 use sim_script::script::{Ask, Script};
+use std::collections::BTreeSet;
 
 /// Gaps and durations below this many microseconds are not worth shortening.
 const GAP_MIN: u64 = 20_000;
@@ -32,7 +32,7 @@ impl Shrinker<'_> {
     }
 
     pub(super) fn shrink_ensemble(&mut self) {
-        let active: SortedSet<usize> = self.best.ops.iter().map(|op| op.client).collect();
+        let active: BTreeSet<usize> = self.best.ops.iter().map(|op| op.client).collect();
         if active.len() < self.best.knobs.clients {
             self.try_change(|script| {
                 for op in &mut script.ops {

@@ -6,10 +6,10 @@ use super::reasons::has_leader;
 use crate::environment::Environment;
 use replica::Replica;
 use sim_core::internal::{Micros, SECOND};
-use sim_model::collections::SortedMap;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::members::id;
+use std::collections::BTreeMap;
 use zab_core::Role;
 use zk_types::Standing;
 
@@ -50,7 +50,7 @@ impl Ensemble {
             return Ok(());
         };
         let leases = replica.lease_ends();
-        let leases: SortedMap<_, _> = leases.map(|(id, ms, until)| (id, (ms, until))).collect();
+        let leases: BTreeMap<_, _> = leases.map(|(id, ms, until)| (id, (ms, until))).collect();
         if leases.is_empty() {
             return Ok(());
         }

@@ -7,8 +7,8 @@ use recording::{RecordTo, Recorder, record};
 use replica::io::{Input, Output};
 use replica::{Replica, Settings, StartError};
 use sim_core::internal::{SocketEvent, SocketIo};
-use sim_model::collections::SortedSet;
 use sim_oracles::violation::Violation;
+use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
 use wal::Disk;
@@ -20,7 +20,7 @@ use zk_types::{Instant, WallTime};
 pub(super) struct Records {
     directory: Option<PathBuf>,
     recorder: Option<Recorder>,
-    connected_links: SortedSet<LinkId>,
+    connected_links: BTreeSet<LinkId>,
     deferred: Vec<SocketEvent>,
 }
 

@@ -22,11 +22,10 @@ use self::state::{Logged, State};
 use crate::event::ApacheEvent;
 use crate::host::Context;
 use sim_core::internal::{ConnNumber, Node, Port, Rng, Side, SocketEvent, SocketIo};
-use sim_model::collections::SortedMap;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use sim_script::settings::migration::{Release, Setup, VOTERS, host};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Display;
 use zk_types::{Epoch, SessionId};
 
@@ -62,10 +61,10 @@ pub(super) struct Apache {
     /// How many of them the syncing leader has logged.
     adopted: usize,
     pipeline: VecDeque<Work>,
-    leases: SortedMap<SessionId, Lease>,
+    leases: BTreeMap<SessionId, Lease>,
     sessions_opened: i64,
-    learners: SortedMap<ConnNumber, Learner>,
-    connections: SortedMap<ConnNumber, Connection>,
+    learners: BTreeMap<ConnNumber, Learner>,
+    connections: BTreeMap<ConnNumber, Connection>,
 }
 
 impl Apache {
@@ -88,10 +87,10 @@ impl Apache {
             orphans: Vec::new(),
             adopted: 0,
             pipeline: VecDeque::new(),
-            leases: SortedMap::new(),
+            leases: BTreeMap::new(),
             sessions_opened: 0,
-            learners: SortedMap::new(),
-            connections: SortedMap::new(),
+            learners: BTreeMap::new(),
+            connections: BTreeMap::new(),
         }
     }
 

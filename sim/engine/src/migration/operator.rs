@@ -19,13 +19,13 @@ use ops_core::finish::{Error, Obstacle};
 use sim_core::internal::{
     Dials, Micros, Node, Port, Resolution, Rng, SECOND, SocketEvent, Survival,
 };
-use sim_model::collections::SortedMap;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use sim_script::fault::{Crash, CrashKind};
 use sim_script::settings::Settings;
 use sim_script::settings::migration::Setup;
+use std::collections::BTreeMap;
 
 #[derive(Clone)]
 pub(super) struct Operator {
@@ -40,7 +40,7 @@ pub(super) struct Operator {
     /// For each client, whether its DNS names point at the old (Apache) servers.
     is_at_old: Vec<bool>,
     /// The commands that are running, by their number.
-    commands: SortedMap<u64, Command>,
+    commands: BTreeMap<u64, Command>,
     started: u64,
     /// How often new servers had started at the last write to the cutover znode.
     starts_at_cutover: u64,
@@ -60,7 +60,7 @@ impl Operator {
             will_abort: setup.aborts,
             has_stray_setting: setup.has_served,
             is_at_old: vec![false; settings.clients],
-            commands: SortedMap::new(),
+            commands: BTreeMap::new(),
             started: 0,
             starts_at_cutover: 0,
             result: None,

@@ -6,15 +6,15 @@ mod refusals;
 
 use crate::host::Host;
 use ops_core::restore::{Failure, Input, Output, Restore};
-use sim_model::collections::{SortedMap, SortedSet};
 use sim_model::model::{CONFIG, split};
+use sim_model::txn;
 use sim_model::txn::{Change, Created};
-use sim_model::{collections, txn};
 use sim_oracles::ledger::Ledger;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::bound::Bound;
 use sim_script::names::server_name;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use zk_types::{Identity, Instant, RecordBody, SessionId, Stat, Zxid};
 use znode_tree::Tree;
@@ -40,11 +40,11 @@ pub(super) struct RestorePlan {
 #[derive(Default)]
 struct Commits {
     /// The paths that others changed.
-    by_others: SortedSet<String>,
+    by_others: BTreeSet<String>,
     /// The zxids of this restore's transactions, from its first, empty one on.
     own_zxids: Vec<u64>,
     /// The paths that they changed.
-    by_restore: SortedSet<String>,
+    by_restore: BTreeSet<String>,
     /// Whether a transaction of others may have taken memory.
     have_others_grown: bool,
 }
@@ -272,7 +272,7 @@ impl RestorePlan {
     }
 
     /// The paths of the restored subtree, in either tree.
-    fn paths(&self, live: &Tree) -> SortedSet<String> {
+    fn paths(&self, live: &Tree) -> BTreeSet<String> {
         let restored = paths_below(&self.backup, &self.subtree).into_iter();
         let restored = restored.map(|path| rebase(&path, &self.subtree, &self.target));
         let paths = restored.chain(paths_below(live, &self.target));
@@ -343,11 +343,11 @@ pub(super) fn paths_below(tree: &Tree, subtree: &str) -> Vec<String> {
             paths.push(path.to_owned());
         }
     });
-    collections::sort(&mut paths);
+    paths.sort();
     paths
 }
 
-fn has_markers(paths: &SortedSet<String>) -> bool {
+fn has_markers(paths: &BTreeSet<String>) -> bool {
     paths.iter().any(|path| is_within(path, MARKERS))
 }
 
@@ -367,7 +367,7 @@ fn is_within(path: &str, subtree: &str) -> bool {
     rest.is_some_and(|rest| subtree == "/" || rest.is_empty() || rest.starts_with('/'))
 }
 
-fn add_paths(change: &Change, paths: &mut SortedSet<String>) {
+fn add_paths(change: &Change, paths: &mut BTreeSet<String>) {
     match change {
         Change::Multi(parts) => parts.iter().for_each(|part| add_paths(part, paths)),
         Change::CloseSession { paths: deleted } => {
@@ -418,8 +418,8 @@ fn contents<'t>(tree: &'t Tree, path: &str) -> impl PartialEq + use<'t> {
 }
 
 /// How many children each znode has ever had. A `Stat` loses the highest bit of that number.
-fn sequence_counters(tree: &Tree) -> SortedMap<String, i32> {
-    let mut counters = SortedMap::new();
+fn sequence_counters(tree: &Tree) -> BTreeMap<String, i32> {
+    let mut counters = BTreeMap::new();
     tree.each_stored(&mut |node| {
         counters.insert(node.path.to_owned(), node.stat.cversion);
     });

@@ -21,7 +21,6 @@ use client_core::{Auth, Client, ClientError, ClientRequest, Input, Response, Ros
 use sim_core::internal::{
     ConnNumber, Domain, Key, Micros, Noise, Rng, Side, SocketEvent, SocketIo,
 };
-use sim_model::collections::SortedMap;
 use sim_model::wire::{FrameKind, Tap};
 use sim_oracles::availability::Incident;
 use sim_oracles::clients::Watches;
@@ -33,6 +32,7 @@ use sim_script::names::client_name;
 use sim_script::script::Ask;
 use sim_script::settings::Settings;
 use sim_trace::trace::ClientState;
+use std::collections::BTreeMap;
 use zk_types::{Instant, SessionId};
 
 /// How many times faster a client sends when it is behind its schedule.
@@ -84,7 +84,7 @@ pub(crate) struct SimClient {
     paused: bool,
     events_while_paused: Vec<SocketEvent>,
     next_ticket: u64,
-    pending: SortedMap<Ticket, ClientRequest>,
+    pending: BTreeMap<Ticket, ClientRequest>,
     known: Known,
     draws: u64,
     /// The size of the watches that loads have set in the current session.
@@ -96,7 +96,7 @@ pub(crate) struct SimClient {
     tap: Option<usize>,
     pub(crate) watches: Watches,
     /// The results of requests, if a test needs them.
-    answers: Option<SortedMap<Ticket, Result<Response, ClientError>>>,
+    answers: Option<BTreeMap<Ticket, Result<Response, ClientError>>>,
     /// Requests that were answered by a server.
     pub(crate) answered: u64,
     health_check_steps: u64,
@@ -133,7 +133,7 @@ impl SimClient {
             paused: false,
             events_while_paused: Vec::new(),
             next_ticket: 0,
-            pending: SortedMap::new(),
+            pending: BTreeMap::new(),
             known: Known::default(),
             draws: 0,
             leaked_watch_bytes: 0,
@@ -165,7 +165,7 @@ impl SimClient {
     }
 
     pub(crate) fn keep_answers(&mut self) {
-        self.answers = Some(SortedMap::new());
+        self.answers = Some(BTreeMap::new());
     }
 
     pub(crate) fn has_answer(&self, ticket: Ticket) -> bool {

@@ -7,12 +7,12 @@ use self::intruder::Attempt;
 use crate::host::Host;
 use crate::net::Net;
 use sim_core::internal::{ConnNumber, Node, Port, Rng, Side, SocketEvent, SocketIo};
-use sim_model::collections::SortedMap;
 use sim_oracles::peer_auth::check_intrusion;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use sim_script::settings::Settings;
 use sim_script::settings::security::PeerAuth;
+use std::collections::BTreeMap;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Hostile {
@@ -20,7 +20,7 @@ pub(crate) struct Hostile {
     servers: usize,
     /// Whether servers require authentication of each other.
     requires_authentication: bool,
-    plans: SortedMap<ConnNumber, Plan>,
+    plans: BTreeMap<ConnNumber, Plan>,
 }
 
 #[derive(Clone, Debug)]
@@ -38,7 +38,7 @@ impl Hostile {
             node,
             servers: settings.servers,
             requires_authentication: settings.peer_auth != PeerAuth::Off,
-            plans: SortedMap::new(),
+            plans: BTreeMap::new(),
         }
     }
 

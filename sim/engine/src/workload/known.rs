@@ -2,9 +2,8 @@
 //! that can succeed.
 
 use client_core::{ClientRequest, PageEnd, Response};
-use sim_model::collections;
-use sim_model::collections::SortedMap;
 use sim_model::evidence::FEATURES;
+use std::collections::BTreeMap;
 
 /// How many child names are kept per znode.
 const CHILDREN_MAX: usize = 32;
@@ -14,10 +13,10 @@ const CREATED_MAX: usize = 16;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Known {
-    versions: SortedMap<String, i32>,
-    children: SortedMap<String, Vec<String>>,
+    versions: BTreeMap<String, i32>,
+    children: BTreeMap<String, Vec<String>>,
     /// The cursor of each unfinished paged listing of children.
-    pages: SortedMap<String, PageEnd>,
+    pages: BTreeMap<String, PageEnd>,
     /// Whether the connected server has announced the `children-pages` extension.
     supports_paging: bool,
     /// The sequential znodes that the client created, oldest first.
@@ -71,7 +70,7 @@ impl Known {
             }
             (ClientRequest::GetChildren { path, .. }, Response::Children { names, stat }) => {
                 let mut names = names.clone();
-                collections::sort(&mut names);
+                names.sort();
                 names.truncate(CHILDREN_MAX);
                 self.children.insert(path.clone(), names);
                 self.versions.insert(path.clone(), stat.version);

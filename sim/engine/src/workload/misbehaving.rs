@@ -11,13 +11,13 @@ use crate::host::Context;
 use crate::net::Net;
 use sim_core::internal::{ConnNumber, Node, Port, Rng, Side, SocketEvent, SocketIo};
 use sim_model::acl::perms;
-use sim_model::collections::SortedMap;
 use sim_model::wire::{Tap, opcode};
 use sim_oracles::sessions::Move;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use sim_script::fault::StormKind;
 use sim_script::settings::Settings;
+use std::collections::BTreeMap;
 
 /// The xid of the first write after a session has moved.
 const MOVED_XID: i32 = 1_000;
@@ -64,7 +64,7 @@ struct Client {
 pub(crate) struct MisbehavingClients {
     node: Node,
     servers: usize,
-    clients: SortedMap<ConnNumber, Client>,
+    clients: BTreeMap<ConnNumber, Client>,
     storms: u64,
     has_filled_memory: bool,
     /// The sessions that moved to another server, for the final checks.
@@ -76,7 +76,7 @@ impl MisbehavingClients {
         MisbehavingClients {
             node,
             servers: settings.servers,
-            clients: SortedMap::new(),
+            clients: BTreeMap::new(),
             storms: 0,
             has_filled_memory: false,
             moves: Vec::new(),

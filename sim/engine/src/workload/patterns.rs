@@ -445,10 +445,10 @@ mod tests {
     use super::*;
     use crate::workload::{Known, next};
     use sim_core::internal::Rng;
-    use sim_model::collections::SortedSet;
     use sim_script::draws::Stream;
     use sim_script::script::Ask;
     use sim_script::settings::patterns::Patterns;
+    use std::collections::BTreeSet;
 
     fn weights(known: Vec<Pattern>) -> sim_script::settings::WorkWeights {
         sim_script::settings::WorkWeights {
@@ -510,6 +510,6 @@ mod tests {
         let is_hot = |path: &&&str| ["/r0", "/r1", "/r2", "/r3"].contains(*path);
         let hot = paths.iter().filter(is_hot).count();
         assert!((200..300).contains(&hot), "{hot}");
-        assert!(paths.iter().collect::<SortedSet<_>>().len() > 200);
+        assert!(paths.iter().collect::<BTreeSet<_>>().len() > 200);
     }
 }

@@ -17,13 +17,12 @@ use crate::event::Event;
 use crate::host::Context;
 use crate::net::Net;
 use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent, SocketIo};
-use sim_model::collections::SortedMap;
 use sim_model::wire::{Tap, opcode};
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use sim_script::fault::Fault;
 use sim_script::settings::{ReadOnly, Settings};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 /// All probes of a run.
 #[derive(Clone, Debug)]
@@ -31,7 +30,7 @@ pub(crate) struct Probes {
     node: Node,
     /// Draws the launch times and the seeds of probes.
     rng: Rng,
-    open: SortedMap<ConnNumber, Probe>,
+    open: BTreeMap<ConnNumber, Probe>,
 }
 
 /// One connection of a probe.
@@ -53,7 +52,7 @@ impl Probes {
         Probes {
             node,
             rng: Rng::new(seed, Stream::Nemesis, 3),
-            open: SortedMap::new(),
+            open: BTreeMap::new(),
         }
     }
 

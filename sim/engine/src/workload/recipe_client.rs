@@ -19,10 +19,9 @@ use recipes::{
     Output, Participant, Presence, Producer, Recipe, Seat, Standing, Sum,
 };
 use sim_core::internal::Rng;
-use sim_model::collections::SortedMap;
 use sim_oracles::rule::Rule;
 use sim_script::bound::Bound;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use zk_types::{Instant, Zxid};
 
 #[derive(Clone, Debug)]
@@ -119,7 +118,7 @@ pub(crate) struct RecipeClient {
     index: usize,
     rng: Rng,
     machines: [Option<Machine>; 3],
-    pending: SortedMap<Ticket, (Slot, Ask)>,
+    pending: BTreeMap<Ticket, (Slot, Ask)>,
     outgoing: VecDeque<(Slot, Ask, ClientRequest)>,
     /// The number of machines so far, which is part of the machines' names.
     started: u64,
@@ -135,7 +134,7 @@ pub(crate) struct RecipeClient {
     /// How many listings in a row contradicted that this client holds the lock.
     contradictions: u32,
     /// The latest change of each node that the client's cache has shown.
-    cached_mzxids: SortedMap<String, Zxid>,
+    cached_mzxids: BTreeMap<String, Zxid>,
     /// The client's condition at the last check; `None` if a machine has changed since.
     last_checked: Option<SessionState>,
     /// How often the client has completed its recipe. Reset when the faults end.
@@ -153,7 +152,7 @@ impl RecipeClient {
             index,
             rng,
             machines: [None, None, None],
-            pending: SortedMap::new(),
+            pending: BTreeMap::new(),
             outgoing: VecDeque::new(),
             started: 0,
             free: VecDeque::new(),
@@ -162,7 +161,7 @@ impl RecipeClient {
             member_data: String::new(),
             revoked: None,
             contradictions: 0,
-            cached_mzxids: SortedMap::new(),
+            cached_mzxids: BTreeMap::new(),
             last_checked: None,
             rounds_done: 0,
             sessions_ended: 0,

@@ -18,14 +18,14 @@ use crate::workload::recipe_client::{
 use recipes::Claim;
 use replica::Replica;
 use sim_core::internal::{Micros, Rng};
-use sim_model::collections::{SortedMap, SortedSet};
+use sim_model::txn;
 use sim_model::txn::{Change, Entry};
-use sim_model::{collections, txn};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use sim_script::names::client_name;
 use sim_script::script::Ask;
+use std::collections::{BTreeMap, BTreeSet};
 use zk_types::{Instant, RecordBody, Zxid};
 
 /// The history that the checks need.
@@ -35,17 +35,17 @@ pub(crate) struct RecipeWorkload {
     fence_max: Zxid,
     exclusive_fence_max: Zxid,
     /// The data of the queue items whose creation was confirmed.
-    enqueued: SortedSet<String>,
+    enqueued: BTreeSet<String>,
     /// The data of items that were acknowledged, or may have been.
-    consumed: SortedSet<String>,
+    consumed: BTreeSet<String>,
     /// By client. An entry stays until the client reports that it has passed, or tries again.
-    barrier_waits: SortedMap<usize, BarrierWait>,
+    barrier_waits: BTreeMap<usize, BarrierWait>,
     /// The results of all additions to the counter.
-    counter_values: SortedSet<i64>,
+    counter_values: BTreeSet<i64>,
     /// The lock znodes whose owners were asked to release the lock.
-    revoked: SortedSet<String>,
+    revoked: BTreeSet<String>,
     /// The lock znodes that a client other than their owner tried to delete.
-    deleted: SortedSet<String>,
+    deleted: BTreeSet<String>,
     /// How many sessions had ended when the double barrier was last unused.
     ended_sessions_at_reset: u64,
     /// How many committed records were searched for expiries.
@@ -318,7 +318,7 @@ impl Workload {
                     Some((path, member.session(), member_data))
                 });
                 let mut expected: Vec<_> = expected.collect();
-                collections::sort(&mut expected);
+                expected.sort();
                 let known = recipe.members();
                 if known.as_ref() != Some(&expected) {
                     let who = client_name(client.index);
@@ -460,7 +460,7 @@ fn check_semaphore(holdings: &[(usize, Holding)], size: usize) -> Result<(), Vio
 }
 
 fn check_single_consumer(holdings: &[(usize, Holding)]) -> Result<(), Violation> {
-    let mut items = SortedMap::new();
+    let mut items = BTreeMap::new();
     for (client, holding) in holdings {
         Rule::SingleConsumer.checked();
         if let Holding::QueueItem(item) = holding

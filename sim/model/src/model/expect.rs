@@ -5,13 +5,13 @@ use super::{
     Answer, BUILT_IN, Model, Node, code, is_valid_path, new_node, next_version, quota, split,
 };
 use crate::acl::{Acl, Caller, perms};
-use crate::collections::SortedMap;
 use crate::keeper::KeeperWrite;
 use crate::model::quota::Usage;
 use crate::txn::{Change, Created, Mortality};
 use crate::wire::Request;
 use sim_script::policy::DATA_REPLY_BYTES;
 use smol_str::{SmolStr, format_smolstr};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 /// The sender of a write, and the zxid and time of its transaction.
@@ -60,7 +60,7 @@ impl Model {
         as_of: u64,
         writer: Writer<'_>,
         request: &Request,
-    ) -> Option<SortedMap<SmolStr, Option<Node>>> {
+    ) -> Option<BTreeMap<SmolStr, Option<Node>>> {
         let mut overlay = self.overlay(as_of, writer);
         let (change, _) = overlay.execute(request).ok()?;
         (!matches!(change, Change::Error(_))).then_some(overlay.changed)
@@ -71,7 +71,7 @@ impl Model {
             model: self,
             as_of,
             writer,
-            changed: SortedMap::new(),
+            changed: BTreeMap::new(),
         }
     }
 }
@@ -84,7 +84,7 @@ struct Overlay<'m> {
     model: &'m Model,
     as_of: u64,
     writer: Writer<'m>,
-    changed: SortedMap<SmolStr, Option<Node>>,
+    changed: BTreeMap<SmolStr, Option<Node>>,
 }
 
 impl Overlay<'_> {
@@ -102,7 +102,7 @@ impl Overlay<'_> {
     }
 
     /// The descendants of `root`, parents first.
-    fn descendants(&self, root: &str) -> SortedMap<&str, &Node> {
+    fn descendants(&self, root: &str) -> BTreeMap<&str, &Node> {
         let prefix = format!("{root}/");
         let changed = self.changed.keys().map(SmolStr::as_str);
         let changed = changed.filter(|path| path.starts_with(&prefix));

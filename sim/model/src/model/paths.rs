@@ -1,7 +1,6 @@
 //! Stores every version of the node at each path, so that the model can be read at any zxid.
 
 use super::Node;
-use crate::collections;
 use hashbrown::HashTable;
 use smol_str::SmolStr;
 use std::cell::Cell;
@@ -160,7 +159,7 @@ impl Paths {
         let mut nodes: Vec<(&str, &Node)> = histories
             .filter_map(|history| Some((history.path.as_str(), history.last.as_ref()?)))
             .collect();
-        collections::sort_by_key(&mut nodes, |(path, _)| *path);
+        nodes.sort_by_key(|(path, _)| *path);
         nodes
     }
 }

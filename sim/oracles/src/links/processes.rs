@@ -4,23 +4,23 @@
 use crate::observation::PeerLink;
 use crate::quorum_model::{Servers, bit};
 use sim_core::internal::{ConnNumber, Micros, SECOND, Side};
-use sim_model::collections::{SortedMap, SortedSet};
 use sim_model::peer_frames::{PeerMessage, Reader};
 use sim_script::members::id;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const CALLBACK_MAX: Micros = 4 * SECOND;
 
 #[derive(Clone, Default)]
 pub(super) struct Processes {
-    conns: SortedMap<ConnNumber, Conn>,
+    conns: BTreeMap<ConnNumber, Conn>,
     /// The links on which this server calls back. A reply on any other is a rejection, and admits
     /// nobody.
-    callbacks: SortedSet<ConnNumber>,
+    callbacks: BTreeSet<ConnNumber>,
     /// By peer: the process of its latest handshake.
-    latest: SortedMap<usize, Process>,
+    latest: BTreeMap<usize, Process>,
     /// By server id: the process that an impostor has claimed since. Its callback goes on after it
     /// has hung up.
-    forged: SortedMap<u64, u64>,
+    forged: BTreeMap<u64, u64>,
 }
 
 #[derive(Clone)]

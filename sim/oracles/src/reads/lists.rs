@@ -4,11 +4,10 @@
 use super::{Reader, is_same_set};
 use sim_model::acl::perms;
 use sim_model::bytes::{Bytes, Malformed};
-use sim_model::collections;
-use sim_model::collections::SortedSet;
 use sim_model::keeper::List;
 use sim_model::model::{Node, split};
 use sim_model::wire::stat;
+use std::collections::BTreeSet;
 
 impl<'t> Reader<'t> {
     fn child(&self, parent: &str, name: &str) -> Option<&'t Node> {
@@ -23,7 +22,7 @@ impl<'t> Reader<'t> {
     ) -> Result<bool, Malformed> {
         let mut shown = bytes.words()?;
         let count = shown.len();
-        collections::sort(&mut shown);
+        shown.sort();
         shown.dedup();
         Ok(shown.len() == count
             && i32::try_from(count) == Ok(self.existing(path).children)
@@ -108,7 +107,7 @@ impl<'t> Reader<'t> {
             below_root.all(|path| self.check_permission(perms::READ, path).is_ok())
         };
         let below = self.timeline.below(root, self.stamp).map(|(path, _)| path);
-        let mut visible: SortedSet<&str> = below.filter(is_visible).collect();
+        let mut visible: BTreeSet<&str> = below.filter(is_visible).collect();
         let count = visible.len().min(paths_max.cast_unsigned() as usize);
         let shown = bytes.words()?;
         let are_visible = shown.iter().all(|path| visible.remove(path));

@@ -3,10 +3,10 @@
 
 use super::description::{Description, describe_request};
 use sim_model::bytes::{Bytes, Malformed};
-use sim_model::collections::SortedMap;
 use sim_model::describe;
 use sim_model::wire::request;
 use sim_script::names::zxid_name;
+use std::collections::BTreeMap;
 
 /// The first bytes of the messages that are neither requests nor answers.
 const DIGESTS: u8 = 0x7d;
@@ -25,7 +25,7 @@ const TTL_NODES: i32 = 1 << 30;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Application {
     /// By the observer for which it was relayed, if any, and by tag.
-    requests: SortedMap<(Option<u64>, u64), Description>,
+    requests: BTreeMap<(Option<u64>, u64), Description>,
 }
 
 impl Application {

@@ -2,10 +2,10 @@
 
 use super::subject::{self, Origin};
 use super::{Band, Kind, LaneId, Recorder, Trace, TraceEvent};
-use sim_model::collections::SortedMap;
 use sim_model::txn::{self, Change};
 use sim_oracles::ledger::Ledger;
 use sim_oracles::violation::Violation;
+use std::collections::BTreeMap;
 use zk_types::RecordBody;
 
 impl Recorder {
@@ -20,7 +20,7 @@ impl Recorder {
         trace
     }
 
-    fn violation(&mut self, violation: &Violation, origins: &SortedMap<u64, Origin>) {
+    fn violation(&mut self, violation: &Violation, origins: &BTreeMap<u64, Origin>) {
         let causes = subject::causes(&self.trace, violation, origins);
         let named = violation.who.iter().find_map(|name| self.trace.lane(name));
         let lane = named.unwrap_or_else(|| self.actor());
@@ -47,7 +47,7 @@ impl Recorder {
 }
 
 /// The origin of each committed transaction, by zxid.
-fn origins(ledger: &Ledger) -> SortedMap<u64, Origin> {
+fn origins(ledger: &Ledger) -> BTreeMap<u64, Origin> {
     ledger
         .entries()
         .iter()
@@ -67,7 +67,7 @@ fn origins(ledger: &Ledger) -> SortedMap<u64, Origin> {
 }
 
 /// Labels each event of a single transaction with that transaction's session and path.
-fn add_sessions_and_paths(events: &mut [TraceEvent], origins: &SortedMap<u64, Origin>) {
+fn add_sessions_and_paths(events: &mut [TraceEvent], origins: &BTreeMap<u64, Origin>) {
     for event in events {
         let Some((first, last)) = event.zxids.filter(|_| event.kind != Kind::Settled) else {
             continue;
@@ -109,7 +109,7 @@ fn path_of(change: &Change) -> Option<String> {
 )]
 fn bands(trace: &Trace) -> Vec<Band> {
     let mut bands: Vec<Band> = Vec::new();
-    let mut open: SortedMap<(LaneId, Kind), usize> = SortedMap::new();
+    let mut open: BTreeMap<(LaneId, Kind), usize> = BTreeMap::new();
     for (id, event) in trace.numbered() {
         let (ends, begins): (&[Kind], Option<Kind>) = match event.kind {
             Kind::Crash => (&[Kind::Pause, Kind::Crash], Some(Kind::Crash)),
@@ -171,7 +171,7 @@ mod tests {
                 .violated("seen".to_owned())
                 .server(0)
                 .at(7),
-            &SortedMap::new(),
+            &BTreeMap::new(),
         );
         let event = recorder.trace.events.last().expect("it is there");
         assert_eq!((event.kind, event.lane), (Kind::Violation, 0));

@@ -3,12 +3,12 @@
 use super::application::Application;
 use super::description::{Description, describe_request};
 use sim_model::bytes::{Bytes, Malformed};
-use sim_model::collections::SortedMap;
 use sim_model::describe;
 use sim_model::peer_frames::{PeerMessage, PeerState, Reader};
 use sim_model::wire::{FrameKind, Tap};
 use sim_oracles::history::multi_failure;
 use sim_script::names::zxid_name;
+use std::collections::BTreeMap;
 
 /// The meaning of a complete frame between servers.
 pub(super) fn between_servers(
@@ -134,7 +134,7 @@ fn describe_peer_message(parsed: &PeerMessage) -> Option<Description> {
 pub(super) struct ClientFrames {
     tap: Tap,
     /// By xid.
-    requests: SortedMap<i32, Description>,
+    requests: BTreeMap<i32, Description>,
 }
 
 impl ClientFrames {
@@ -160,7 +160,7 @@ impl ClientFrames {
 
 fn describe_client_frame(
     what: &FrameKind,
-    requests: &mut SortedMap<i32, Description>,
+    requests: &mut BTreeMap<i32, Description>,
 ) -> Description {
     match what {
         FrameKind::Connect { session: 0, .. } => Description::of("connect for a new session"),

@@ -7,11 +7,9 @@ use super::{EventId, Header, Kind, Lane, LaneId, LaneKind, Trace, TraceEvent};
 use crate::trace::state::{ServerState, State};
 use crate::trace::streams::Streams;
 use sim_core::internal::{ConnNumber, Micros, Node, Port, Side, SimDisk};
-use sim_model::collections;
-use sim_model::collections::SortedMap;
 use sim_model::image::Image;
 use sim_script::names::{client_name, server_name, zxid_name};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use wal::TaskId;
 
 /// An event keeps only this many of its latest causes.
@@ -33,14 +31,14 @@ pub struct Recorder {
     states: Vec<Option<State>>,
     images: Vec<Image>,
     /// By server and disk queue: the causes of each pending operation.
-    disk_asked: SortedMap<(usize, usize), VecDeque<Vec<EventId>>>,
-    disk_done: SortedMap<(usize, TaskId), EventId>,
+    disk_asked: BTreeMap<(usize, usize), VecDeque<Vec<EventId>>>,
+    disk_done: BTreeMap<(usize, TaskId), EventId>,
     /// By leader and learner: the last acknowledgement that the leader read.
-    acks: SortedMap<(LaneId, LaneId), EventId>,
+    acks: BTreeMap<(LaneId, LaneId), EventId>,
     /// By lane and kind: the last event.
-    latest: SortedMap<(LaneId, Kind), EventId>,
+    latest: BTreeMap<(LaneId, Kind), EventId>,
     /// The event of each pending request, by client and ticket (request id).
-    asked: SortedMap<(LaneId, u64), EventId>,
+    asked: BTreeMap<(LaneId, u64), EventId>,
     /// By server: the machines that the server cannot receive from or send to, as text.
     cuts: Vec<String>,
 }
@@ -69,11 +67,11 @@ impl Recorder {
             current_causes: Vec::new(),
             step_inputs: Vec::new(),
             images: vec![Image::default(); servers],
-            disk_asked: SortedMap::new(),
-            disk_done: SortedMap::new(),
-            acks: SortedMap::new(),
-            latest: SortedMap::new(),
-            asked: SortedMap::new(),
+            disk_asked: BTreeMap::new(),
+            disk_done: BTreeMap::new(),
+            acks: BTreeMap::new(),
+            latest: BTreeMap::new(),
+            asked: BTreeMap::new(),
             cuts: vec![String::new(); servers],
         }
     }
@@ -395,7 +393,7 @@ impl Recorder {
     pub fn touched(&self) -> Vec<LaneId> {
         let step_events = &self.trace.events[self.step_first_event..];
         let mut lanes: Vec<LaneId> = step_events.iter().map(|event| event.lane).collect();
-        collections::sort(&mut lanes);
+        lanes.sort();
         lanes.dedup();
         lanes
     }

@@ -6,9 +6,8 @@ use crate::trace::application::Application;
 use crate::trace::description::Description;
 use crate::trace::frames::{ClientFrames, between_servers};
 use sim_core::internal::{ConnNumber, Node, Port, Side};
-use sim_model::collections::SortedMap;
 use sim_model::peer_frames::skip_authentication;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 /// Sizes of a frame's length prefix, and of the checksum after a peer frame.
 const LENGTH_BYTES: usize = 4;
@@ -16,9 +15,9 @@ const CHECKSUM_BYTES: usize = 4;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Streams {
-    conns: SortedMap<ConnNumber, Connection>,
+    conns: BTreeMap<ConnNumber, Connection>,
     /// The dialling and the dialled machine of connections, including closed connections.
-    ends: SortedMap<ConnNumber, (Node, Node)>,
+    ends: BTreeMap<ConnNumber, (Node, Node)>,
 }
 
 #[derive(Clone, Debug, Default)]

@@ -3,10 +3,9 @@
 
 use super::relevance::names;
 use super::{EventId, Kind, LaneId, LaneKind, Trace, TraceEvent};
-use sim_model::collections::SortedMap;
 use sim_oracles::rule::Family;
 use sim_oracles::violation::{Act, Violation};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The greatest number of events per lane that count as causes of a violation.
 const CAUSES_MAX: usize = 4;
@@ -31,7 +30,7 @@ struct Subject<'a> {
 pub(super) fn causes(
     trace: &Trace,
     violation: &Violation,
-    origins: &SortedMap<u64, Origin>,
+    origins: &BTreeMap<u64, Origin>,
 ) -> Vec<EventId> {
     let words: BTreeSet<&str> = names(&violation.seen).collect();
     let who = violation.who.iter().map(String::as_str);
@@ -236,7 +235,7 @@ impl Subject<'_> {
     }
 
     /// The last write to the named znodes up to the named transactions, or else those transactions.
-    fn writes(&self, origins: &SortedMap<u64, Origin>) -> Vec<u64> {
+    fn writes(&self, origins: &BTreeMap<u64, Origin>) -> Vec<u64> {
         let zxids = &self.violation.zxids;
         if !self.names_any_path() {
             return zxids.clone();

@@ -2,7 +2,7 @@
 
 use crate::trace::{Header, LaneKind, State, Trace};
 use serde::Serialize;
-use sim_model::collections::SortedMap;
+use std::collections::BTreeMap;
 
 const PAGE: &str = include_str!("page/page.html");
 const STYLE: &str = include_str!("page/page.css");
@@ -79,7 +79,7 @@ struct LaneData<'c> {
 /// A table of interned strings.
 #[derive(Default)]
 struct Strings {
-    known: SortedMap<String, i64>,
+    known: BTreeMap<String, i64>,
     all: Vec<String>,
 }
 

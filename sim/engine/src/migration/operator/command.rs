@@ -8,12 +8,12 @@ use crate::migration::operator::arguments::resolve;
 use crate::migration::operator::call::Call;
 use ops_core::finish::{Error, Finish, Input, Options, Output, Write};
 use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent};
-use sim_model::collections::SortedMap;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::bound::Bound;
 use sim_script::names::client_name;
 use sim_script::settings::migration::host;
+use std::collections::BTreeMap;
 use zk_types::Instant;
 
 #[derive(Clone)]
@@ -21,7 +21,7 @@ pub(super) struct Command {
     number: u64,
     machine: Finish,
     started: Micros,
-    calls: SortedMap<ConnNumber, Call>,
+    calls: BTreeMap<ConnNumber, Call>,
     wakes_at: Option<Micros>,
     pub(super) has_requested_cutover: bool,
     pub(super) names_all_new_servers: bool,
@@ -33,7 +33,7 @@ impl Command {
             number,
             machine: Finish::new(Instant::from_micros(now), options),
             started: now,
-            calls: SortedMap::new(),
+            calls: BTreeMap::new(),
             wakes_at: None,
             has_requested_cutover: false,
             names_all_new_servers: false,
@@ -69,7 +69,7 @@ impl Command {
     ) -> Result<Option<Result<(), Error>>, Violation> {
         let now = cx.env.queue.now();
         let calls = std::mem::take(&mut self.calls).into_iter();
-        let (ended, open): (SortedMap<_, _>, _) = calls.partition(|(_, call)| call.ends_at <= now);
+        let (ended, open): (BTreeMap<_, _>, _) = calls.partition(|(_, call)| call.ends_at <= now);
         self.calls = open;
         for (conn, call) in ended {
             cx.env.net.close(conn, Side::Dialler);

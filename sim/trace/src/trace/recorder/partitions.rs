@@ -3,7 +3,7 @@
 use super::{Recorder, port_name};
 use crate::trace::Kind;
 use sim_core::internal::{Node, Port};
-use sim_model::collections::SortedMap;
+use std::collections::BTreeMap;
 
 impl Recorder {
     /// Partitions may have changed: updates the machines that servers cannot receive from or send
@@ -33,7 +33,7 @@ impl Recorder {
     ) -> String {
         let nodes = usize::from(self.global_lane());
         let blocked_by_ports = |is_outgoing: bool| {
-            let mut names: SortedMap<Vec<&str>, Vec<&str>> = SortedMap::new();
+            let mut names: BTreeMap<Vec<&str>, Vec<&str>> = BTreeMap::new();
             for other in (0..nodes).filter(|other| *other != server) {
                 let (from, to) = if is_outgoing {
                     (server, other)
@@ -51,7 +51,7 @@ impl Recorder {
             names.remove(&Vec::new());
             names
         };
-        let words = |names: &SortedMap<Vec<&str>, Vec<&str>>| {
+        let words = |names: &BTreeMap<Vec<&str>, Vec<&str>>| {
             let each = names.iter().map(|(ports, names)| {
                 let all = ports.len() == Port::ALL.len();
                 let ports = ports.join("+");
