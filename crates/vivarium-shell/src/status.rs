@@ -6,7 +6,7 @@ mod rows;
 
 use crate::arguments::StatusArguments;
 use crate::four_letter;
-use crate::table::printable;
+use crate::printable::printable;
 use rows::{Row, as_json, as_table};
 use server_metrics::status::{EnsembleReport, MemberRole, MemoryShortage};
 use std::collections::BTreeSet;

@@ -117,7 +117,7 @@ fn show_load(client: &BlockingClient, once: bool, as_json: bool) -> Result<(), S
             Ok(Some((top, shortage))) if as_json => {
                 let mut json = json!(top);
                 json["memory_shortage"] = json!(shortage);
-                Some(crate::table::printable_json(&json))
+                Some(crate::printable::printable_json(&json))
             }
             Ok(Some((top, shortage))) => {
                 let warning = shortage.map_or_else(String::new, |it| memory_warning(&it) + "\n\n");

@@ -22,7 +22,7 @@ mod watches;
 pub mod words;
 
 use crate::arguments::ShellArguments;
-use crate::table::{printable_json, printable_lines};
+use crate::printable::{printable_json, printable_lines};
 use answer::Answer;
 use commands::{COMMANDS, Call, CallError, Verb, find};
 use failure::Failure;

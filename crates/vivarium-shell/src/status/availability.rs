@@ -1,7 +1,7 @@
 //! The lines below the table that say who lacks something, and how much more the ensemble can lose.
 
 use super::rows::Row;
-use crate::table::printable;
+use crate::printable::printable;
 use std::collections::BTreeSet;
 
 pub(super) fn lines(rows: &[Row]) -> String {

@@ -1,7 +1,7 @@
 //! The rows of `status`, as a table and as JSON.
 
 use super::Status;
-use crate::table::printable;
+use crate::printable::printable;
 use serde_json::{Value, json};
 use server_metrics::decimal;
 use server_metrics::status::{

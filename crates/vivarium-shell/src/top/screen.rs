@@ -1,6 +1,6 @@
 //! One view of `top` as text.
 
-use crate::table::printable;
+use crate::printable::printable;
 use server_metrics::status::{SessionLoad, Top, aligned};
 use std::cmp::Reverse;
 

@@ -152,7 +152,7 @@ pub fn hex_dump(data: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::table::printable_json;
+    use crate::printable::printable_json;
     use proptest::prelude::{any, prop_assert, prop_assert_eq, prop_oneof, proptest};
     use proptest::strategy::Strategy;
     use vivarium_client::{SessionId, Zxid};

@@ -56,7 +56,7 @@ impl Completer for Completion {
         let quote = quote_for(&candidates, &entered[start..]);
         let pair = |text: String| Pair {
             replacement: format!("{quote}{text}{quote}"),
-            display: crate::table::printable(&text),
+            display: crate::printable::printable(&text),
         };
         Ok((start, candidates.into_iter().map(pair).collect()))
     }

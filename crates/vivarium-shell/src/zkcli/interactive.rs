@@ -1,7 +1,7 @@
 //! The shell's command loop, which reads from a terminal or a pipe. Watch events are printed as
 //! they arrive.
 
-use crate::table::printable_json;
+use crate::printable::printable_json;
 use crate::zkcli::answer::Answer;
 use crate::zkcli::commands::{Call, Verb};
 use crate::zkcli::completion::Completion;
@@ -325,7 +325,7 @@ fn terminal_sink(terminal: &mut Terminal) -> Sink {
     match terminal.create_external_printer() {
         Ok(mut printer) => Box::new(move |text| {
             // A closed terminal shows nothing.
-            let _ = printer.print(crate::table::printable_lines(&text) + "\n");
+            let _ = printer.print(crate::printable::printable_lines(&text) + "\n");
         }),
         Err(_) => Box::new(|text| out(&text)),
     }
@@ -380,7 +380,7 @@ mod tests {
             path: "/a\u{202e}\u{2028}".to_owned(),
             zxid: None,
         };
-        let shown = crate::table::printable_lines(&format_event(&event, Style::Json));
+        let shown = crate::printable::printable_lines(&format_event(&event, Style::Json));
         let json: Value = serde_json::from_str(&shown).unwrap();
         assert_eq!(json["event"]["path"], event.path);
     }

@@ -1,7 +1,7 @@
 //! Runs commands on a session.
 
 use crate::acl;
-use crate::table::printable;
+use crate::printable::printable;
 use crate::zkcli::answer::{self, Answer};
 use crate::zkcli::arguments::{absolute_path, version};
 use crate::zkcli::commands::{Call, Verb};
