@@ -3,7 +3,6 @@
 use crate::context::{Context, Next};
 use crate::election::{Election, Recipients, Verdict};
 use crate::interface::{CloseReason, LinkId, Role};
-use crate::io::Note;
 use crate::learners::Waiting;
 use crate::message::{Message, Notification, PeerState, Vote};
 use crate::quorum::Quorum;
@@ -12,6 +11,7 @@ use crate::server_set::ServerSet;
 use crate::setbacks::Event;
 use crate::standing::{counts_among, may_propose};
 use crate::timers::Timer;
+use crate::violation::Violation;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -338,10 +338,7 @@ impl Looking {
             };
         }
         self.waiting.remove(&peer);
-        cx.note(Note::IllegalMessage {
-            from: peer,
-            what: message.name(),
-        });
+        cx.illegal(peer, message.name(), Violation::WrongPhase);
         cx.close(link, CloseReason::Illegal);
         Next::Stay
     }

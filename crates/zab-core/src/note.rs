@@ -2,6 +2,7 @@
 
 use crate::history::Conflict;
 use crate::interface::CloseReason;
+use crate::violation::Violation;
 use zk_types::{ServerId, Zxid};
 
 /// An event for logs and metrics.
@@ -20,12 +21,14 @@ pub enum Note {
         /// `DIFF`, `TRUNC` or `SNAP`.
         plan: &'static str,
     },
-    /// A message that is illegal in this role and phase came from a peer.
+    /// A peer sent a message that the protocol does not allow.
     IllegalMessage {
         /// Who sent it.
         from: ServerId,
         /// The message's name.
         what: &'static str,
+        /// What is wrong with it.
+        why: Violation,
     },
     /// The histories of two servers contradict each other: one of the servers lost committed data.
     Contradiction {

@@ -38,10 +38,10 @@ pub(super) fn describe(f: &mut fmt::Formatter<'_>, note: &Note) -> fmt::Result {
         Note::Synchronising { learner, plan } => {
             write!(f, "is synchronising server {learner} by {plan}")
         }
-        Note::IllegalMessage { from, what } => write!(
+        Note::IllegalMessage { from, what, why } => write!(
             f,
-            "closed the connection from server {from}: it sent {what}, which is not allowed in \
-             this phase; check that both run compatible versions"
+            "closed the connection from server {from}: it sent {what}, although {why}; \
+             check that both run compatible versions"
         ),
         Note::Contradiction { with } => write!(
             f,

@@ -5,6 +5,7 @@ use crate::context::Context;
 use crate::follower::{Counted, Follower, Refusal, Stage};
 use crate::message::Message;
 use crate::standing::may_propose;
+use crate::violation::Violation;
 use zk_types::{Epoch, Standing, Zxid, mutant};
 
 impl Follower {
@@ -23,8 +24,11 @@ impl Follower {
     }
 
     pub(super) fn on_leader_info(&mut self, cx: &mut Context, epoch: Epoch) -> Result<(), Refusal> {
-        if !matches!(self.stage, Stage::AwaitingEpoch) || epoch == Epoch(0) || epoch > Epoch::MAX {
-            return Err(Refusal::Illegal);
+        if !matches!(self.stage, Stage::AwaitingEpoch) {
+            return Err(Refusal::Illegal(Violation::WrongPhase));
+        }
+        if epoch == Epoch(0) || epoch > Epoch::MAX {
+            return Err(Refusal::Illegal(Violation::ImpossibleEpoch));
         }
         let accepted = cx.store.promise().accepted;
         // The candidate that holds the promise relies on the log that was reported with it:

@@ -11,7 +11,7 @@ use crate::context::Context;
 use crate::follower::feeding::Feeding;
 use crate::follower::{Follower, Stage};
 use crate::interface::{CloseReason, LinkId};
-use crate::io::{Note, Output};
+use crate::io::Output;
 use crate::learners::Learners;
 use crate::learners::Waiting;
 use crate::learners::learner::{Confirmation, Learner, LearnerStage};
@@ -185,8 +185,8 @@ impl Follower {
             | Message::Ping { .. }
             | Message::SyncDone { .. } => Err(Violation::WrongRole),
         };
-        if result.is_err() {
-            cx.note(Note::IllegalMessage { from, what });
+        if let Err(why) = result {
+            cx.illegal(from, what, why);
             self.drop_observer(cx, link, CloseReason::Illegal);
         }
     }

@@ -260,12 +260,9 @@ impl Leader {
             | Message::Ping { .. }
             | Message::SyncDone { .. } => Err(Violation::WrongRole),
         };
-        result.unwrap_or_else(|_| {
+        result.unwrap_or_else(|why| {
             if let Some(learner) = self.learners.by_link.get(&link) {
-                cx.note(Note::IllegalMessage {
-                    from: learner.server,
-                    what,
-                });
+                cx.illegal(learner.server, what, why);
             }
             self.drop_learner(cx, link, CloseReason::Illegal);
             self.check_support(cx)

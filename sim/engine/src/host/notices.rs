@@ -127,7 +127,7 @@ fn note_text(note: &Note) -> String {
     match note {
         Note::Elected { leader } => format!("elected s{leader}"),
         Note::Synchronising { learner, plan } => format!("synchronises s{learner} by {plan}"),
-        Note::IllegalMessage { from, what } => {
+        Note::IllegalMessage { from, what, .. } => {
             format!("received an illegal message from s{from}: {what}")
         }
         Note::Contradiction { with } => format!("has a history that contradicts s{with}'s"),

@@ -120,6 +120,6 @@ fn an_observer_reports_an_illegal_answer() {
     machine.step(Input::Connected { link, peer });
     machine.recv(link, Message::Diff);
     let senders = select!(machine.take_outputs(),
-        Output::Note(Note::IllegalMessage { from, .. }) => from);
-    assert_eq!(senders, [peer]);
+        Output::Note(Note::IllegalMessage { from, why, .. }) => (from, why));
+    assert_eq!(senders, [(peer, crate::Violation::WrongPhase)]);
 }
