@@ -97,7 +97,7 @@ fn migrate_status_keeps_a_long_address_apart_from_the_next_column() {
     let server = machines[0].address().replace(':', ":00000000000000000000");
     let (code, out, error) = run(&["migrate", "status", "-s", &server, "--old", &server]);
     assert_eq!(code, Some(0), "{error}");
-    for next in ["serves its own data", "0x"] {
+    for next in ["serves its own data", "not available"] {
         assert!(out.contains(&format!("\n{server}  {next}")), "{out}");
     }
 }
