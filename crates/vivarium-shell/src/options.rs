@@ -1,7 +1,7 @@
 //! Credentials and TLS settings, from the command line and from the properties of the Java client.
 
+use crate::stderr::err;
 use crate::tls_flags::TlsFlags;
-use crate::zkcli::err;
 use clap::{Args, ValueHint};
 use std::env;
 use std::path::PathBuf;

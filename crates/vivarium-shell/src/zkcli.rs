@@ -23,6 +23,7 @@ pub mod words;
 
 use crate::arguments::ShellArguments;
 use crate::printable::{printable_json, printable_lines};
+use crate::stderr::err;
 use answer::Answer;
 use commands::{COMMANDS, Call, CallError, Verb, find};
 use failure::Failure;
@@ -221,10 +222,4 @@ fn write_out(bytes: &[u8]) {
         }
         Ok(()) | Err(_) => {}
     }
-}
-
-/// Prints to standard error, ignoring failures.
-pub(crate) fn err(text: &str) {
-    // One write keeps a watch event and a result from sharing a line.
-    let _ = io::stderr().write_all((printable_lines(text) + "\n").as_bytes());
 }

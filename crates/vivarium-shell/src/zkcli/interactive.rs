@@ -2,13 +2,14 @@
 //! they arrive.
 
 use crate::printable::printable_json;
+use crate::stderr::err;
 use crate::zkcli::answer::Answer;
 use crate::zkcli::commands::{Call, Verb};
 use crate::zkcli::completion::Completion;
 use crate::zkcli::failure::Failure;
 use crate::zkcli::reply::Reply;
 use crate::zkcli::session::ShellSession;
-use crate::zkcli::{Printer, Style, deletion, err, history, out, run_local_command, words};
+use crate::zkcli::{Printer, Style, deletion, history, out, run_local_command, words};
 use futures::StreamExt;
 use rustyline::error::ReadlineError;
 use rustyline::history::DefaultHistory;

@@ -4,8 +4,8 @@
 use crate::arguments::ShellArguments;
 use crate::four_letter;
 use crate::status::memory_warning;
+use crate::stderr::err;
 use crate::zkcli::commands::Call;
-use crate::zkcli::err;
 use crate::zkcli::failure::Failure;
 use crate::zkcli::handles::Handles;
 use crate::zkcli::reply::Reply;
