@@ -1,7 +1,9 @@
 //! Switches on the deliberate bug that `VIVARIUM_MUTANT` names.
 //!
-//! A test that passes without running the bug looks like one that has missed it, so such a test
-//! prints a warning.
+//! A test that passes without running the bug looks like one that has missed it. So an unknown name
+//! is refused, and a test that never reaches a known one prints a warning.
+
+mod names;
 
 use std::cell::RefCell;
 use std::io::{self, Write as _};
@@ -28,7 +30,7 @@ impl RequestedMutant {
     /// Switches the mutant on for this thread. Returns `None` if the variable is unset or empty.
     ///
     /// # Panics
-    /// If the build has no mutants.
+    /// If the build has no mutants, or none has that name.
     #[must_use]
     pub fn activate() -> Option<Self> {
         let name = std::env::var_os("VIVARIUM_MUTANT").filter(|it| !it.is_empty())?;
@@ -37,8 +39,7 @@ impl RequestedMutant {
             warning.get_or_insert_with(|| Warning {
                 test: std::thread::current().name().unwrap_or("a test").to_owned(),
                 text: Some(format!(
-                    "never reached a mutant named `{name}`. Check the name, or add the requests and faults \
-                     that lead to it."
+                    "never reached a mutant named `{name}`. Add the requests and faults that lead to it."
                 )),
             });
         });
@@ -50,6 +51,13 @@ impl RequestedMutant {
             panic!(
                 "VIVARIUM_MUTANT asks for `{name}`, but this build has no mutants; build with \
                  RUSTFLAGS=\"--cfg mutants\", or unset the variable"
+            );
+        }
+        if let Some(nearest) = names::nearest(&name).filter(|nearest| *nearest != name) {
+            set_warning(Some(format!("cannot run `{name}`, which is no mutant.")));
+            panic!(
+                "VIVARIUM_MUTANT asks for `{name}`, which is no mutant; the nearest name is \
+                 `{nearest}`. Correct the name, or unset the variable"
             );
         }
         #[cfg(mutants)]

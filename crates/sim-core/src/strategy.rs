@@ -1,5 +1,6 @@
 //! Faults for property tests.
 
+use crate::emptiness::HAS_OTHER_RUNNER;
 use crate::fault::Fault;
 use proptest::collection::{SizeRange, vec};
 use proptest::strategy::{NewTree, Strategy, ValueTree};
@@ -57,6 +58,7 @@ impl<S: Strategy<Value = Vec<T>>, T: Copy + PartialEq + Debug> Strategy for Mini
     type Value = Vec<T>;
 
     fn new_tree(&self, runner: &mut TestRunner) -> NewTree<Self> {
+        HAS_OTHER_RUNNER.set(true);
         Ok(Shrinking::new(self.0.new_tree(runner)?.current(), self.1))
     }
 }

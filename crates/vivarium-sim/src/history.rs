@@ -7,6 +7,7 @@ pub use self::call::{Call, Outcome};
 
 use self::search::{Search, Verdict};
 use crate::process::current_machine_and_time;
+use sim_core::internal::{Finding, Subject, judge};
 use std::fmt::Debug;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -18,7 +19,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 /// ```
 /// use std::rc::Rc;
 /// use vivarium_client::{Client, ConnectSettings, Error};
-/// use vivarium_sim::{History, Outcome, Simulation};
+/// use vivarium_sim::{History, Simulation};
 ///
 /// let mut simulation = Simulation::new(7, 3);
 /// let history = Rc::new(History::default());
@@ -28,8 +29,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 ///     let write = async { Ok(client.set_data("/", b"", None).await?.version) };
 ///     shared.record("write", write, Error::is_outcome_unknown).await.ok();
 /// });
-/// // A history in which no call succeeded is always linearizable.
-/// assert!(history.calls().iter().any(|call| matches!(call.outcome, Outcome::Ok(_))));
 /// history.assert_linearizable(0, |version, _write| {
 ///     *version += 1;
 ///     *version
@@ -105,14 +104,15 @@ impl<O, R> History<O, R> {
     /// It must be deterministic, and accept any operation in any state, since the search also
     /// tries wrong orders.
     ///
-    /// This passes if no call succeeded, so check that too with [`History::calls`].
-    ///
     /// # Panics
     /// - With `not linearizable`, the first call that no order explains, and the calls that
     ///   overlap it.
     /// - With `the search gave up` and advice, after a fixed amount of work: at most 200,000
     ///   partial orders. The same history always gets the same verdict.
     ///   [`proptest!`](crate::proptest!) does not shrink such a case.
+    /// - With `the test checked nothing`, if a call was refused and none succeeded, because any
+    ///   model explains that. Within [`proptest!`](crate::proptest!), one successful call in any
+    ///   history of any case is enough.
     #[track_caller]
     pub fn assert_linearizable<S>(&self, initial: S, model: impl Fn(&mut S, &O) -> R)
     where
@@ -121,6 +121,7 @@ impl<O, R> History<O, R> {
         S: Clone + Ord,
     {
         let calls = self.lock();
+        judge(Subject::History, finding(&calls));
         let calls = || calls.iter().filter(|it| it.outcome != Outcome::Failed);
         match Search::new(calls()).run(initial, &model) {
             Verdict::Linearizable => {}
@@ -180,5 +181,26 @@ impl<O, R> History<O, R> {
 
     fn lock(&self) -> MutexGuard<'_, Vec<Call<O, R>>> {
         self.calls.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Whether the calls give a model anything to explain.
+fn finding<O: Debug, R>(calls: &[Call<O, R>]) -> Finding {
+    if calls.iter().any(|it| it.reply().is_some()) {
+        return Finding::Happened;
+    }
+    let refused = calls
+        .iter()
+        .find(|it| matches!(it.outcome, Outcome::Failed));
+    match refused.map(|it| &it.operation) {
+        Some(operation) => Finding::Empty(format!(
+            "no call in the history succeeded, and `{operation:?}` was refused. Check the paths, and \
+             create the znodes first. If the refusal is expected, record it as a reply"
+        )),
+        None => Finding::Doubtful(
+            "no call in the history succeeded. Wrap the calls in `History::record`, and let them \
+             return before `assert_linearizable`"
+                .to_owned(),
+        ),
     }
 }

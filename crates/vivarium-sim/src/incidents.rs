@@ -9,7 +9,7 @@ use sim_core::internal::minimal_lists;
 /// A step of an incident, for [`Simulation::run_incidents`](crate::Simulation::run_incidents).
 ///
 /// A step that is named after a [`Fault`](crate::Fault) inflicts it on a whole group at once. A step
-/// that awaits something gives up after three seconds. So any sequence of steps is valid.
+/// that awaits something gives up after three seconds. A step that does not apply is skipped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Step {

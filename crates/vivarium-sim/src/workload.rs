@@ -100,7 +100,8 @@ impl<S: 'static> Workload<S> {
         }
     }
 
-    /// Runs the jobs during the incidents, and until each has succeeded again. Call it once.
+    /// Runs the jobs during the incidents, and until each has succeeded again. Call it once: a test
+    /// that adds clients and lets no time pass fails.
     ///
     /// No new job begins after this has returned. It does not wait for the jobs that are under way:
     /// they continue when the simulation next runs, as it does in [`Workload::once`]. Then the
@@ -154,9 +155,11 @@ impl<S: 'static> Workload<S> {
             self.seen.clone(),
             progress.clone(),
             self.is_over.clone(),
+            self.simulation.job_flag(),
         );
         let machine = self.simulation.spawn(move || {
-            let (mut client, (job, seen, progress, is_over)) = (connect(&servers), shared.clone());
+            let (mut client, (job, seen, progress, is_over, has_begun)) =
+                (connect(&servers), shared.clone());
             async move {
                 while !is_over.get() {
                     if let ConnectionState::Over(_) = client.session().state {
@@ -167,6 +170,7 @@ impl<S: 'static> Workload<S> {
                     if is_over.get() {
                         break;
                     }
+                    has_begun.set(true);
                     let error = job(&client, &seen).await.err();
                     progress.has_succeeded.update(|it| it || error.is_none());
                     progress.last_error.replace(error);

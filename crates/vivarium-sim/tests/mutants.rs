@@ -52,13 +52,25 @@ fn run(test: &str, mutant: &str) -> (bool, String) {
 #[test]
 fn a_mutant_takes_effect_or_is_named_once() {
     for test in ["mutants::plain", "mutants::property"] {
-        for (mutant, passes, warnings) in [(MUTANT, false, 0), ("misspelt", true, 1), ("", true, 0)]
-        {
+        for (mutant, passes, warnings) in [
+            (MUTANT, false, 0),
+            ("queue-misses-a-new-item", true, 1),
+            ("", true, 0),
+        ] {
             let (has_passed, text) = run(test, mutant);
             let warning = format!("{test} never reached a mutant named `{mutant}`");
             assert_eq!(has_passed, passes, "{text}");
             assert_eq!(text.matches(&warning).count(), warnings, "{text}");
         }
+    }
+}
+
+#[test]
+fn an_unknown_mutant_is_refused() {
+    for test in ["mutants::plain", "mutants::property"] {
+        let (has_passed, text) = run(test, "multi-ignores-failed-check");
+        let advice = format!("which is no mutant; the nearest name is `{MUTANT}`");
+        assert!(!has_passed && text.contains(&advice), "{text}");
     }
 }
 

@@ -4,11 +4,12 @@ use super::hosts::Host;
 use super::oracle::Check;
 use super::{Checkable, Cluster};
 use crate::clock::{Micros, SECOND};
+use crate::emptiness::{Finding, Subject, judge};
 use crate::property;
 use std::cell::Cell;
 use std::fmt::{self, Write as _};
 use std::time::Duration;
-use zab_node::Notice;
+use zab_node::{Notice, StateMachine};
 
 /// A report shows all faults, this many of the events that directly follow them, and as many of the
 /// latest events.
@@ -75,6 +76,31 @@ impl Drop for Timeline {
     fn drop(&mut self) {
         if !self.is_reported.get() {
             property::report(|| self.to_string());
+        }
+    }
+}
+
+impl<M: StateMachine> Drop for Cluster<M> {
+    fn drop(&mut self) {
+        // The test may have caught a failed check, and so have ended early.
+        let has_failed = self.timeline.is_reported.get();
+        if let Some((at, first)) = self.latest_work {
+            // A request that was answered at once, or was given up, needs no time.
+            let mut waiting = self.pending.range(first..).map(|(id, _)| id);
+            if at < self.environment.now() {
+                judge(Subject::Work, Finding::Happened);
+            } else if let Some(id) = waiting.find(|id| !has_failed && !self.cancelled.contains(id))
+            {
+                let why = format!(
+                    "no simulated time passed after request {}, so it never ran. Call `settle` or \
+                         `run_for` after the last request",
+                    id.0
+                );
+                judge(Subject::Work, Finding::Empty(why));
+            }
+        }
+        if !has_failed {
+            self.faults.judge();
         }
     }
 }

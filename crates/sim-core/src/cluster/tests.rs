@@ -1,5 +1,6 @@
 mod cancellations;
 mod digests;
+mod emptiness;
 mod expiry;
 mod large_states;
 mod live_state;

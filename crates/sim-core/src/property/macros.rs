@@ -10,6 +10,15 @@
 /// - The case is saved in the package's `proptest-regressions/`, and runs first from then on.
 /// - The test panics once, with the timeline of the smallest failing run.
 ///
+/// If all cases pass, the test still fails if it checked nothing in any of them:
+///
+/// - Commands, jobs or applications were added, and never ran.
+/// - Faults were inflicted, and all were skipped. This needs at least eight cases.
+/// - Histories were checked, and no call succeeded. This needs at least eight cases too.
+///
+/// Further cases run first if that may be chance. A case that returns early or is rejected never
+/// counts against the test. Such a failure is neither shrunk nor saved.
+///
 /// With `fork` or `timeout`, the report is in the test's output, and a case that crashes or times
 /// out is not shrunk. `result_cache` has no effect.
 #[macro_export]
@@ -38,6 +47,7 @@ macro_rules! proptest {
                 &$crate::proptest!(@strategies $($done)*),
                 $($capture)? |$crate::proptest!(@patterns $($done)*)| {
                     let (): () = $body;
+                    $crate::internal::note_complete();
                     ::core::result::Result::Ok(())
                 },
             );

@@ -2,6 +2,7 @@
 
 use super::attempt::{Attempt, RandomFault};
 use super::inputs::Test;
+use super::tally::Findings;
 use crate::strategy::Shrinking;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::{TestCaseError, TestCaseResult};
@@ -42,11 +43,12 @@ impl<'a> Search<'a> {
     }
 
     /// Runs the case, or its next candidate. While shrinking, it fails until there is none.
-    pub(super) fn run(&mut self, is_shrinking: bool) -> TestCaseResult {
+    pub(super) fn run(&mut self, is_shrinking: bool) -> (TestCaseResult, Findings) {
+        let nothing = (Ok(()), Findings::default());
         let schedule = match &self.phase {
             // The case has crashed an earlier process, or has timed out.
-            Phase::Repetition if is_shrinking && self.smallest.is_none() => return Ok(()),
-            Phase::Minimal | Phase::Unrepeatable | Phase::Inconclusive => return Ok(()),
+            Phase::Repetition if is_shrinking && self.smallest.is_none() => return nothing,
+            Phase::Minimal | Phase::Unrepeatable | Phase::Inconclusive => return nothing,
             Phase::Repetition | Phase::Argument(_) => None,
             Phase::Faults(faults) => Some(faults.current()),
         };
@@ -58,12 +60,13 @@ impl<'a> Search<'a> {
             }
             self.smallest = Some(attempt);
         } else if !is_shrinking {
-            return attempt.result;
+            return (attempt.result, attempt.findings);
         }
         if is_shrinking {
             self.advance(has_failed);
         }
-        Err(TestCaseError::fail(self.report("").unwrap_or_default()))
+        let report = self.report("").unwrap_or_default();
+        (Err(TestCaseError::fail(report)), Findings::default())
     }
 
     fn advance(&mut self, mut has_failed: bool) {

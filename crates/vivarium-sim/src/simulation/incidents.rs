@@ -66,11 +66,32 @@ impl Simulation {
                 struck.push(self.name_and_role(machine));
             }
         }
-        if !struck.is_empty() {
+        if struck.is_empty() {
+            let obstacle = self.obstacle(group, fault, &machines);
+            self.faults.note_skipped(&format!("`{step:?}`"), obstacle);
+        } else {
             let text = format!("{what} {}", struck.join(", "));
             let harms = step != Step::Restart(group);
             self.timeline.fault(self.environment.now(), text, harms);
         }
+    }
+
+    /// Why a step that has struck none of its machines never could.
+    fn obstacle(
+        &self,
+        group: Group,
+        fault: fn(usize) -> Fault,
+        machines: &[usize],
+    ) -> Option<&'static str> {
+        let Some(&machine) = machines.first() else {
+            // Applications come and go.
+            let is_of_servers = !matches!(group, Group::Client | Group::Clients);
+            return is_of_servers.then_some("the ensemble is too small to have that group");
+        };
+        if fault(machine) == Fault::Isolate(machine) {
+            return Some("no server is outside that group");
+        }
+        self.environment.obstacle(fault(machine))
     }
 
     /// Returns whether the fault applies to this member of the group.

@@ -51,5 +51,6 @@ impl Drop for Simulation {
                 self.script
             )
         });
+        self.judge_emptiness();
     }
 }

@@ -102,7 +102,16 @@ fn a_failure_is_printed_before_it_is_shrunk() {
 fn a_cluster_outside_a_property_does_not_ignore_a_requested_mutant() {
     for (mutant, passes, text) in [
         ("commit-without-a-quorum", false, "request 0 is applied"),
-        ("misspelt", true, "never reached a mutant named `misspelt`"),
+        (
+            "commit-without-quorum",
+            false,
+            "the nearest name is `commit-without-a-quorum`",
+        ),
+        (
+            "lost-setwatches",
+            true,
+            "never reached a mutant named `lost-setwatches`",
+        ),
     ] {
         let output = std::process::Command::new(std::env::current_exe().unwrap())
             .arg("an_isolated_leader_reports_unknown_outcomes_and_serves_no_read")

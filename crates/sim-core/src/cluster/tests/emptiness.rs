@@ -1,0 +1,45 @@
+//! A cluster in which nothing happened fails its test.
+
+use super::*;
+
+#[test]
+fn a_command_after_which_no_time_passed_fails() {
+    let forget_to_settle = |seed| {
+        let mut cluster = Cluster::<Tickets>::new(seed, 3);
+        buy(&mut cluster, 0);
+        cluster.submit_everywhere(Buy);
+        cluster.inflict(Fault::Isolate(0));
+    };
+    for message in [
+        failure(|| forget_to_settle(1)),
+        failure(|| proptest!(fixed_search(1), |(seed: u64)| forget_to_settle(seed))),
+    ] {
+        assert!(message.contains("never ran. Call `settle`"), "{message}");
+    }
+}
+
+#[test]
+fn a_command_that_was_refused_or_given_up_needs_no_time() {
+    let mut cluster = Cluster::<Tickets>::new(1, 3);
+    cluster.inflict(Fault::Crash(0));
+    let refused = cluster.submit(0, Buy);
+    assert_eq!(
+        *cluster.outcome(refused),
+        Outcome::Failed(RequestError::NoLeader)
+    );
+    let id = cluster.submit_once(1, Buy);
+    cluster.cancel(id);
+}
+
+#[test]
+fn the_power_cut_of_settle_does_not_hide_that_every_fault_was_skipped() {
+    let message = failure(|| {
+        let mut cluster = Cluster::<Tickets>::new(1, 2);
+        cluster.inflict(Fault::WipeDisk(0));
+        cluster.settle();
+    });
+    assert!(
+        message.contains("`WipeDisk(0)` can never apply"),
+        "{message}"
+    );
+}
