@@ -3,9 +3,13 @@
 
 use crate::{builder, connect, connect_with_short_timeout, server_for_short_sessions};
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
-use std::sync::{Arc, Mutex};
+use std::cell::OnceCell;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, Once};
 use tracing::field::{Field, Visit};
+use tracing::level_filters::LevelFilter;
 use tracing::span::{Attributes, Id, Record};
+use tracing::subscriber::Interest;
 use tracing::{Event, Subscriber};
 use vivarium_client::recipes::{Discovery, Instance, Queue};
 use vivarium_client::{Acl, ClientError, CreateMode, Error, ValueError};
@@ -136,13 +140,45 @@ impl Visit for Captured {
     }
 }
 
-impl Subscriber for Captured {
+/// The one subscriber of the process, which gives each thread its own spans.
+///
+/// A thread's own subscriber would not do. `tracing` caches for all threads whether a call site is of
+/// interest, and may ask only the thread that gets there first, which may be another test's.
+struct ByThread;
+
+static IS_INSTALLED: AtomicBool = AtomicBool::new(false);
+
+thread_local! {
+    static SPANS: OnceCell<Captured> = const { OnceCell::new() };
+}
+
+/// Captures this thread's spans from now on.
+fn capture_spans() -> Captured {
+    static INSTALL: Once = Once::new();
+    INSTALL.call_once(|| {
+        tracing::subscriber::set_global_default(ByThread).unwrap();
+        IS_INSTALLED.store(true, Ordering::SeqCst);
+        tracing::callsite::rebuild_interest_cache();
+    });
+    SPANS.with(|it| it.get_or_init(Captured::default).clone())
+}
+
+impl Subscriber for ByThread {
+    /// No thread registers a call site while the level is off, so none can ask too early.
+    fn max_level_hint(&self) -> Option<LevelFilter> {
+        (!IS_INSTALLED.load(Ordering::SeqCst)).then_some(LevelFilter::OFF)
+    }
+
+    fn register_callsite(&self, _: &tracing::Metadata<'_>) -> Interest {
+        Interest::sometimes()
+    }
+
     fn enabled(&self, _: &tracing::Metadata<'_>) -> bool {
-        true
+        SPANS.try_with(|it| it.get().is_some()) == Ok(true)
     }
 
     fn new_span(&self, span: &Attributes<'_>) -> Id {
-        span.record(&mut self.clone());
+        span.record(&mut capture_spans());
         Id::from_u64(1)
     }
 
@@ -177,14 +213,16 @@ impl Recorder for Captured {
 async fn requests_have_spans_and_metrics() {
     let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
-    let (spans, recorded) = (Captured::default(), Captured::default());
-    let subscribed = tracing::subscriber::set_default(spans.clone());
-    assert!(metrics::set_global_recorder(recorded.clone()).is_ok());
+    let (spans, recorded) = (capture_spans(), Captured::default());
+    let _recording = metrics::set_default_local_recorder(&recorded);
+    // Another thread gets to the span's call site first, as another test may.
+    let (other, runtime) = (client.clone(), tokio::runtime::Handle::current());
+    let request = move || runtime.block_on(other.exists("/other"));
+    tokio::task::spawn_blocking(request).await.unwrap().unwrap();
     client.get_data("/missing").await.unwrap_err();
-    drop(subscribed);
     let spans = spans.0.lock().unwrap().join(" ");
     assert!(
-        spans.contains("operation=\"get_data\" path=\"/missing\""),
+        spans.contains("operation=\"get_data\" path=\"/missing\"") && !spans.contains("/other"),
         "{spans}"
     );
     let recorded = recorded.0.lock().unwrap().join(" ");
@@ -200,8 +238,7 @@ async fn requests_have_spans_and_metrics() {
 async fn requests_of_recipes_have_spans_and_metrics() {
     let ensemble = builder(1).start().await.unwrap();
     let client = connect(&ensemble).await;
-    let (spans, recorded) = (Captured::default(), Captured::default());
-    let _subscribed = tracing::subscriber::set_default(spans.clone());
+    let (spans, recorded) = (capture_spans(), Captured::default());
     let _recording = metrics::set_default_local_recorder(&recorded);
     Queue::new(&client, "/queue").put(b"").await.unwrap();
     let spans = spans.0.lock().unwrap().join(" ");

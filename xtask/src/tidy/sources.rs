@@ -7,8 +7,12 @@ use anyhow::{Context, Result};
 use std::fs;
 use xtask::root;
 
-/// Markers of unfinished or disabled code. They are split so that this file passes the check.
-const FORBIDDEN: [(&str, &str); 4] = [
+const SHARED_CALL_SITES: &str = "threads share `tracing`'s cache of call sites, so a test with a \
+    subscriber of its own fails by chance; use a global one, as vivarium-client's tests do";
+
+/// Markers of unfinished, disabled or unreliable code. They are split so that this file passes the
+/// check.
+const FORBIDDEN: [(&str, &str); 7] = [
     (
         concat!("#[igno", "re"),
         "an ignored test checks nothing: fix it or delete it",
@@ -19,6 +23,9 @@ const FORBIDDEN: [(&str, &str); 4] = [
         "finish it, or return a typed error",
     ),
     (concat!("db", "g!("), "leftover debug output"),
+    (concat!("subscriber::set_", "default("), SHARED_CALL_SITES),
+    (concat!("subscriber::with_", "default("), SHARED_CALL_SITES),
+    (concat!(".with_sub", "scriber("), SHARED_CALL_SITES),
 ];
 
 /// Ways to mark an item as deprecated.
