@@ -14,7 +14,7 @@ pub fn read_scenario(file: &Path) -> Result<Scenario, String> {
     read_with(Scenario::read, file)
 }
 
-/// Reads a scenario file as if it had the statement `shipped mechanisms`.
+/// Reads a scenario file with the shipped mechanisms, whatever it says about them.
 ///
 /// # Errors
 /// As [`read_scenario`].
@@ -52,7 +52,7 @@ fn read_with(
     for (number, line) in (1..).zip(text.lines()) {
         check_line(number, without_comment(line)).map_err(|error| format!("{name}: {error}"))?;
     }
-    let scenario = parse(&text).and_then(|scenario| check_rule(scenario, &text));
+    let scenario = parse(&text).and_then(check_rule);
     let scenario = scenario.map_err(|error| format!("{name}: {error}"))?;
     for warning in &scenario.warnings {
         eprintln!("warning: {name}: {warning}");
@@ -61,18 +61,12 @@ fn read_with(
 }
 
 /// Checks the expected rule, because the scenario language does not know the rules.
-fn check_rule(scenario: Scenario, text: &str) -> Result<Scenario, ReadError> {
+fn check_rule(scenario: Scenario) -> Result<Scenario, ReadError> {
     if let Expect::Violation { rule, .. } = &scenario.expect
         && !Rule::ALL.iter().any(|known| known.is_named_by(rule))
     {
-        let is_expected_line =
-            |number| scenario.expected_lines.iter().any(|it| it.number == number);
-        let lines = (1..)
-            .zip(text.lines())
-            .filter(|(number, _)| !is_expected_line(*number));
-        let expects = lines.filter(|(_, line)| line.trim_start().starts_with("expect"));
         return Err(ReadError {
-            line: expects.last().map_or(1, |(number, _)| number),
+            line: scenario.expect_line.number,
             what: format!("there is no rule `{rule}`; sim/oracles.md lists the rules"),
         });
     }

@@ -75,7 +75,8 @@ fn with_the_shipped_mechanisms_only_a_violated_rule_fails() {
     let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("shipped");
     std::fs::create_dir_all(&folder).unwrap();
     // Only fast failover replaces the leader before the faults end.
-    let failover = "at 2s: isolate s3 for 1s\nwhen s2 leads: c1 sync /\nfaults end at 2.5s";
+    let failover =
+        "bare mechanisms\nat 2s: isolate s3 for 1s\nwhen s2 leads: c1 sync /\nfaults end at 2.5s";
     for (name, text) in [
         ("failover.zks", failover),
         (
@@ -232,24 +233,20 @@ fn a_line_that_comes_too_early_is_delayed_by_up_to_16_ms_in_every_view() {
 
 #[test]
 fn a_statement_that_overrides_an_earlier_one_gets_a_warning() {
-    let text = "expect void\nexpect pass\nexpect  pass\nfaults end at 1s
+    let text = "knob tick = 50000\nknob tick = 60000\nknob  tick = 60000\nfaults end at 1s
         ensemble 3 servers 1 client\nensemble 1 server 1 client\nexpect s1 is leading";
     let (_, err) = simulate(&scenario("overrides", text), 0);
     let warnings = Vec::from_iter(err.lines());
     assert_eq!(warnings.len(), 2, "{err}");
-    assert!(warnings[0].contains("line 2: this overrides the verdict of line 1"));
+    assert!(warnings[0].contains("line 2: this overrides the `knob tick` of line 1"));
     assert!(warnings[1].contains("line 6: this overrides the `ensemble` of line 5"));
 }
 
 #[test]
-fn only_the_text_output_folds_failed_attempts_and_notes_missing_mechanisms() {
+fn only_the_text_output_folds_failed_attempts() {
     let text = "ensemble 1 server 2 clients\nat 1s: crash s1 process\nfaults end at 3s";
     let file = scenario("folds", text);
     let (out, _) = simulate(&file, 0);
-    assert_eq!(
-        out.matches("Adding the statement changes the run").count(),
-        1
-    );
     let (json, err) = simulate(&format!("{file} --json"), 0);
     assert_eq!((objects(&json).len(), err.as_str()), (1, ""));
     for attempt in ["c1 cannot connect", "c2 cannot connect"] {
@@ -266,8 +263,66 @@ fn only_the_text_output_folds_failed_attempts_and_notes_missing_mechanisms() {
             "{out}"
         );
     }
-    let file = scenario("folds", &format!("{text}\nshipped mechanisms"));
-    assert!(!simulate(&file, 0).0.contains("Note:"));
+}
+
+#[test]
+fn every_output_says_if_the_mechanisms_are_off() {
+    for (line, are_off) in [("", false), ("seed 7", true), ("bare mechanisms", true)] {
+        let file = scenario("bare", &format!("{line}\nfaults end at 100ms"));
+        let views = "--svg bare.svg --html bare.html --trace";
+        let mut outputs = vec![
+            simulate(&format!("{file} {views} bare.txt"), 0).0,
+            simulate(&format!("{file} --json --trace bare.trace"), 0).0,
+            simulate(&format!("replay {file} --commands step"), 0).1,
+            simulate("replay --trace bare.trace --commands step", 0).1,
+        ];
+        for view in ["svg", "txt", "html"] {
+            let file = format!("{}/bare.{view}", env!("CARGO_TARGET_TMPDIR"));
+            let text = std::fs::read_to_string(file).unwrap();
+            // The page's script has the words in any case.
+            outputs.push(text.split("<script").next().unwrap().to_owned());
+        }
+        for output in outputs {
+            let says_so = output.contains("without the shipped mechanisms");
+            assert_eq!(says_so, are_off, "{line}: {output}");
+        }
+    }
+}
+
+#[test]
+fn a_void_run_passes_only_a_file_that_expects_it() {
+    let void = include_str!("../scenarios/neighbours/clone-and-original-promise-one-epoch.zks");
+    let number = 1 + void.lines().position(|it| it == "expect void").unwrap();
+    let line = format!("line {number} (`expect pass`)");
+    for (verdict, words) in [("expect pass", line.as_str()), ("", "that is no pass")] {
+        let (out, _) = simulate(&scenario("void", &void.replace("expect void", verdict)), 15);
+        assert!(
+            out.contains(words) && out.contains("write `expect void`"),
+            "{out}"
+        );
+    }
+}
+
+#[test]
+fn the_player_for_real_servers_skips_expected_lines_only_on_request() {
+    // The player refuses the fault before it looks for the launcher.
+    scenario("unchecked", "at 1s: suggest s1 s2\nexpect s2 is leading");
+    for (flags, code, words) in [
+        (
+            &[][..],
+            2,
+            "line 2: `expect s2 is leading` cannot be checked",
+        ),
+        (&["--skip-expect"], 15, "expected lines are not checked"),
+    ] {
+        let mut player = Command::new(env!("CARGO_BIN_EXE_real"));
+        player.current_dir(env!("CARGO_TARGET_TMPDIR")).args(flags);
+        let output = player.args(["--stage", "none", "unchecked.zks"]).output();
+        let output = output.expect("the binary starts");
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(code), "{error}");
+        assert!(error.contains(words), "{error}");
+    }
 }
 
 #[test]

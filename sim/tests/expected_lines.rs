@@ -25,6 +25,18 @@ fn an_expected_line_matches_whole_words_from_the_beginning() {
             "c1 reads -> error NoNode: a ; error NoAuth: b",
             true,
         ),
+        ("c1 sees NodeCreated /a", "c1 sees NodeCreated /a:1", false),
+        ("c1 sees NodeCreated /a", "c1 sees NodeCreated /a b", false),
+        ("c1 get /a", "c1 get /a,b -> null", false),
+        ("c1 get /a", "c1 get /a: -> null", false),
+        ("c1 get /a", "c1 get /a watching -> null", true),
+        ("c1 get /a", "c1 get /a -> error NoNode: gone", false),
+        ("c1 get /a ->", "c1 get /a -> no reply", false),
+        ("c1 reads", "c1 reads ls / ; ls /a -> [] ; error: a", false),
+        (r#"c1 set /a "x""#, r#"c1 set /a "x" times 40 -> ok"#, false),
+        (r#"c1 get /a -> "x""#, r#"c1 get /a -> "x" times 40"#, false),
+        ("c1 created /a", "c1 created /a:1 at 1.2", false),
+        ("s1 refused it for /a", "s1 refused it for /a: why", true),
         ("s1", "s10 starts", false),
         ("s1 starts", "s1 starts, number 1", true),
         ("c1 lost s1", "c1 lost s1: read timeout", true),
@@ -168,10 +180,10 @@ fn every_beginning_of_a_promised_wording_can_be_forbidden() {
         "s1 is following s2 in epoch 2",
         "s3 synchronises s1 by SNAP",
         "c1 get /a -> \"x\", version 1",
-        "c1 ls / -> [a, b]",
+        "c1 ls / -> [a]",
         "c1 multi check /a ; delete /b -> error NoNode",
     ] {
-        let requests = "at 1s: c1 get /a\nat 1s: c1 ls /\nat 1s: c1 multi check /a ; delete /b";
+        let requests = "at 1s: c1 get /a\nat 1s: c1 ls /\nat 1s: c1 exists /s9\nat 1s: c1 multi check /a ; delete /b";
         for end in line
             .match_indices(' ')
             .map(|(at, _)| at)
@@ -217,28 +229,6 @@ fn a_slip_in_a_forbidden_line_is_refused() {
                 .expect_err(line)
                 .line,
             1
-        );
-    }
-}
-
-#[test]
-fn a_line_that_checks_less_than_it_seems_to_gets_a_warning() {
-    for (line, warnings) in [
-        ("expect c1 create /a", 1),
-        ("expect c1 set /a \" -> x\"", 1),
-        ("expect c1 get /a ->", 1),
-        ("at 1s: c1 exists /a->exists", 1),
-        ("at 1s: c1 get /a watching\nexpect no c1 get /a -> error", 1),
-        ("expect c1 get /a -> error", 0),
-        (
-            "expect c1\nexpect c1 lost\nexpect no c1 sees\nexpect void",
-            0,
-        ),
-    ] {
-        assert_eq!(
-            Scenario::read(line).unwrap().warnings.len(),
-            warnings,
-            "{line}"
         );
     }
 }

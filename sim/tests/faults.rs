@@ -35,6 +35,8 @@ fn a_syntax_error_shows_the_closest_fault() {
 
 #[test]
 fn the_manual_lists_every_fault() {
+    let error = "explode s1".parse::<Fault>().unwrap_err().to_string();
+    assert!(error.contains("docs/scenario-reference.md"), "{error}");
     let table = Fault::syntax_table();
     assert!(
         crate::manual::page("docs/scenario-reference.md").ends_with(&table),

@@ -40,6 +40,7 @@ fn lines_that_cannot_be_played_are_rejected() {
 #[test]
 fn an_observer_rejects_a_server_only_while_it_has_a_diverged_volume() {
     let text = r#"ensemble 4 servers 12 clients
+        bare mechanisms
         knob neighbours = true
         knob observers = 1
         at 1s: c1 create /first "1"

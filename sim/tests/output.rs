@@ -224,7 +224,8 @@ fn a_report_has_the_expected_reply_and_the_events_of_its_znode() {
 #[cfg(mutants)]
 #[test]
 fn a_report_gives_the_cause_and_ends_with_the_failing_step() {
-    let writes = "knob snapshot_txns = 4\nknob window_bytes_max = 1000\nknob chunk_bytes = 64
+    let writes = "bare mechanisms
+        knob snapshot_txns = 4\nknob window_bytes_max = 1000\nknob chunk_bytes = 64
         at 1s: load c1 to c1 children 100\nfaults end at 3s";
     let scenario = format!("{writes}\nat 2s: crash s1 back 1ms");
     fs::write(format!("{DIRECTORY}/cause.zks"), scenario).expect("the directory is writable");

@@ -100,7 +100,7 @@ fn a_request_between_two_sessions_begins_the_next_one() {
          at 2.1s: c1 get / if possible
          at 2.2s: c1 create /a \"1\" ephemeral
          at 3.5s: c1 close
-         at 3.6s: c1 get /a",
+         at 3.6s: c1 get /a -> error",
     );
     assert_eq!(outcome.surprise, None);
     assert_shown(&outcome, "skipped line 5");
@@ -144,7 +144,7 @@ fn the_transcript_shows_each_request_with_its_reply() {
         "at 2s: c1 create /a \"1\"
          when c1 answered 1: c1 get /a
          at 2.1s: c1 multi set /a \"2\" ; check /a
-         at 2.2s: c1 get /none
+         at 2.2s: c1 get /none -> error
          at 2.3s: c1 get relative
          at 2.9s: part c1 for 1s
          at 3s: c1 delete /a

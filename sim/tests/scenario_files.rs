@@ -2,7 +2,7 @@
 //! with that deliberate bug.
 
 use crate::helpers::{counter, options};
-use sim::{Profile, Scenario, Verdict};
+use sim::{Mechanisms, Profile, Scenario, Verdict};
 use std::path::{Path, PathBuf};
 
 fn scenarios() -> Vec<PathBuf> {
@@ -141,7 +141,7 @@ fn the_shipped_mechanisms_follow_the_tick_and_yield_to_knobs_in_any_order() {
     let mut lines = [
         "shipped mechanisms",
         "knob tick = 50000",
-        // The value of a file without the statement.
+        // The value with `bare mechanisms`.
         "knob applies_ahead = false",
         "knob undo_window = 7",
     ];
@@ -162,6 +162,26 @@ fn the_shipped_mechanisms_follow_the_tick_and_yield_to_knobs_in_any_order() {
 }
 
 #[test]
+fn only_a_statement_or_a_seed_turns_the_mechanisms_off() {
+    for (text, mechanisms) in [
+        ("faults end at 1s", Mechanisms::Shipped),
+        ("noise latency \"on\" # seed 7", Mechanisms::Shipped),
+        ("seed 7\nshipped mechanisms", Mechanisms::Shipped),
+        ("bare mechanisms", Mechanisms::Bare),
+        ("seed 7\nbare mechanisms", Mechanisms::Bare),
+        ("seed 0", Mechanisms::AsRecorded),
+    ] {
+        let scenario = Scenario::read(text).expect(text);
+        let are_on = scenario.script.knobs.failover_timeout.is_some();
+        assert_eq!(scenario.mechanisms, mechanisms, "{text}");
+        assert_eq!(are_on, mechanisms == Mechanisms::Shipped, "{text}");
+        assert_eq!(Scenario::read(&scenario.print().unwrap()), Ok(scenario));
+        let shipped = Scenario::read_as_shipped(text).expect(text);
+        assert!(shipped.script.knobs.failover_timeout.is_some(), "{text}");
+    }
+}
+
+#[test]
 fn the_examples_of_the_manual_pass_with_the_shipped_mechanisms() {
     let page = crate::manual::page("docs/scenario-reference.md");
     let blocks = page.split("```");
@@ -170,7 +190,7 @@ fn the_examples_of_the_manual_pass_with_the_shipped_mechanisms() {
     assert!(!examples.is_empty());
     for example in examples {
         let scenario = Scenario::read(example).expect(example);
-        assert!(scenario.has_shipped_mechanisms, "{example}");
+        assert_eq!(scenario.mechanisms, Mechanisms::Shipped, "{example}");
         assert_eq!(sim::run_scenario(&scenario).surprise, None, "{example}");
     }
 }
@@ -196,7 +216,7 @@ fn a_run_printed_as_a_scenario_replays_identically() {
 
 #[test]
 fn a_create_keeps_its_acl() {
-    let line = "c1 multi create /a null ephemeral acl rw stat ; delete /a";
+    let line = "c1 multi create /a null ephemeral acl rw acl cdrwa creator stat ; delete /a";
     let scenario = Scenario::read(&format!("ensemble 1 servers 1 clients\nat 1s: {line}\n"));
     let printed = scenario.unwrap().print().unwrap();
     assert!(printed.contains(line), "{printed}");

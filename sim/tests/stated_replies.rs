@@ -112,6 +112,36 @@ fn a_login_lasts_through_later_connections_and_sessions() {
 }
 
 #[test]
+fn several_acls_add_up() {
+    let lines = r#"at 1s: c1 auth "user:password"
+        at 1s: c1 create /a "x" acl r acl cdrwa creator -> created
+        at 1.1s: c2 get /a -> "x"
+        at 1.1s: c2 set /a "y" -> error NoAuth
+        at 1.2s: c1 set /a "y" -> ok"#;
+    assert_eq!(play(lines).surprise, None);
+}
+
+#[test]
+fn the_replies_about_logins_and_acls_are_those_of_the_manual() {
+    let lines = r#"at 1s: c1 auth "app:password"
+        at 1s: c1 whoami -> [digest:app, ip:10.0.0.4]
+        at 1s: c1 getacl / -> [world:anyone:cdrwa]"#;
+    assert_eq!(play(lines).surprise, None);
+}
+
+#[test]
+fn an_error_may_be_spelt_as_in_zookeeper() {
+    let request = "c1 create /a null acl r creator";
+    for name in ["InvalidAcl", "InvalidACL", "INVALIDACL"] {
+        let reply = format!("{request} -> error {name}");
+        let outcome = play(&format!("at 1s: {reply}\nexpect {reply}"));
+        assert_eq!(outcome.surprise, None, "{name}");
+        let banned = play(&format!("at 1s: {request}\nexpect no {reply}"));
+        assert_eq!(banned.contradictions.len(), 1, "{name}");
+    }
+}
+
+#[test]
 fn a_skipped_request_is_not_checked() {
     let outcome = play("at 1s: pause c1 for 1ms\nat 1s: c1 sync / -> error if possible");
     assert_eq!((outcome.skipped.len(), outcome.surprise), (1, None));

@@ -6,6 +6,7 @@ mod loads;
 pub(crate) mod replies;
 
 pub(crate) use self::awaited::Awaited;
+use self::expected::{Search, Turn};
 use crate::report::Report;
 use crate::scenario::{Outcome, surprise};
 use client_core::{ClientError, Response, Ticket};
@@ -43,6 +44,10 @@ pub struct Playback {
     pub(crate) have_faults_ended: bool,
     /// The complaints about stated replies, by line number.
     wrong_replies: BTreeMap<usize, String>,
+    /// The complaints about set-up requests, by the index of the reply in the transcript.
+    failed_set_ups: BTreeMap<usize, String>,
+    /// Those of all actions but `point`, in their order.
+    turns: Vec<Turn>,
 }
 
 /// Adds a request and its outcome to the transcript.
@@ -60,6 +65,31 @@ fn seconds(time: Micros) -> String {
 }
 
 impl Playback {
+    /// A request, or a fault other than `point`, is about to happen or to be skipped.
+    pub fn on_turn(&mut self, transcript: &Transcript, line: &Line) {
+        self.turns.push(Turn {
+            index: transcript.lines().len(),
+            number: line.number,
+        });
+    }
+
+    /// Checks the reply to a set-up request. The transcript's last line shows that reply.
+    pub fn check_set_up(&mut self, transcript: &Transcript, line: &Line, reply: &str) {
+        if let Some(complaint) = line.failed_set_up(reply)
+            && let Some(index) = transcript.lines().len().checked_sub(1)
+        {
+            self.failed_set_ups.insert(index, complaint);
+        }
+    }
+
+    /// The first action that happened, or else the first that was skipped.
+    fn first_action(&self) -> Option<Turn> {
+        let has_happened =
+            |turn: &&Turn| self.skipped.iter().all(|it| it.line.number != turn.number);
+        let first = self.turns.iter().find(has_happened);
+        first.or(self.turns.first()).copied()
+    }
+
     pub fn skip(&mut self, transcript: &mut Transcript, now: Micros, line: &Line, why: &str) {
         let text = format!("line {} (`{}`), because {why}", line.number, line.text);
         transcript.add(now, "skipped", text);
@@ -90,6 +120,7 @@ impl Playback {
         };
         let reply = replies::reply_text(result);
         settle(transcript, now, &op, &reply);
+        self.check_set_up(transcript, &op.line, &reply);
         let seen = format!("was answered `{reply}` at {}", seconds(now));
         let missed = match op.line.reply.as_ref().and_then(|it| it.within) {
             Some(within) => {
@@ -127,12 +158,14 @@ impl Playback {
             settle(&mut transcript, end, &op, "no reply");
             self.check_reply(&op.line, None, "got no reply");
         }
-        let wrong_verdict = surprise(&scenario.expect, &report);
+        let wrong_verdict = surprise(scenario, &report);
         // After an unexpected violation, the rest of the file does not matter.
         let has_unexpected_violation = wrong_verdict.is_some() && report.failed();
         let mut expected_lines = &[][..];
         let mut contradictions = Vec::new();
-        if !has_unexpected_violation {
+        if has_unexpected_violation {
+            self.failed_set_ups.clear();
+        } else {
             contradictions.extend(self.wrong_replies.values().cloned());
             expected_lines = &scenario.expected_lines;
             for (line, why) in self.unplayed(scenario) {
@@ -146,25 +179,32 @@ impl Playback {
         }
         self.skipped.sort_by_key(|it| it.line.number);
         let lines = transcript.lines();
-        let found = expected::find(expected_lines, lines);
+        let search = Search::new(expected_lines, lines, self.first_action());
+        self.failed_set_ups
+            .retain(|index, _| !search.states_reply_at(*index));
+        let hint = match scenario.script.knobs.neighbours {
+            true => "; with neighbours, write `expect REQUEST -> error` for that",
+            false => "",
+        };
+        contradictions.splice(..0, self.failed_set_ups.into_values().map(|it| it + hint));
         let mut surprises = Vec::from_iter(wrong_verdict);
         surprises.extend(
             self.skipped
                 .iter()
                 .filter_map(|it| it.line.complaint(&it.why)),
         );
-        contradictions.extend(expected::contradictions(expected_lines, &found, lines));
+        contradictions.extend(search.contradictions(end));
         surprises.extend_from_slice(&contradictions);
-        surprises.extend(expected::complaint(expected_lines, &found, lines));
+        surprises.extend(search.complaint());
         let has_load = scenario.faults().any(|it| matches!(it, Fault::Load { .. }));
         Outcome {
             report,
             transcript: match has_load {
-                true => loads::abbreviate(lines, &found),
+                true => loads::abbreviate(lines, &search.found),
                 false => lines.iter().map(ToString::to_string).collect(),
             },
             skipped: self.skipped,
-            missing: expected::required(expected_lines).nth(found.len()).cloned(),
+            missing: search.missing().cloned(),
             contradictions,
             has_unexpected_violation,
             surprise: (!surprises.is_empty()).then(|| surprises.join("\n")),

@@ -11,6 +11,7 @@ use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::options::Tracing;
 use sim_script::scenario::{Anchored, Expect, ExpectedLine, Fact, Scenario, Verdict, What};
+use sim_script::script::Line;
 use std::sync::Arc;
 use zab_core::Role;
 
@@ -23,7 +24,8 @@ pub struct Outcome {
     pub skipped: Vec<Skipped>,
     /// The first expected line that did not appear.
     pub missing: Option<ExpectedLine>,
-    /// A sentence for each stated reply and each `expect no` that does not hold.
+    /// A sentence for each failed set-up, and for each stated reply, deadline and `expect no` that
+    /// does not hold.
     pub contradictions: Vec<String>,
     pub has_unexpected_violation: bool,
     /// How the result differs from the expected one, if it does: a line for each difference, and
@@ -56,7 +58,11 @@ pub fn run_scenario(scenario: &Scenario, trace: Tracing) -> Outcome {
 fn play(world: &mut World, waiting: &mut std::slice::Iter<'_, Anchored>) -> Result<(), Violation> {
     world.begin()?;
     while world.env.phase != Phase::Over {
-        world.step()?;
+        let stepped = world.step();
+        if let Some(playback) = &mut world.env.playback {
+            playback.follow_disks(&world.ensemble.hosts, world.env.queue.now());
+        }
+        stepped?;
         while let Some(next) = waiting.as_slice().first()
             && world.env.phase == Phase::Faults
             && is_true(next.fact, world)?
@@ -72,13 +78,22 @@ fn play(world: &mut World, waiting: &mut std::slice::Iter<'_, Anchored>) -> Resu
 }
 
 /// How the verdict differs from the expected one, if it does.
-pub(crate) fn surprise(expect: &Expect, report: &Report) -> Option<String> {
+pub(crate) fn surprise(scenario: &Scenario, report: &Report) -> Option<String> {
     let seen = match (&report.rule, report.void_reason) {
         (Some(rule), _) => format!("violated {rule}"),
         (None, Some(reason)) => format!("the run is void: {reason}"),
         (None, None) => "the run passed".to_owned(),
     };
-    match expect {
+    match &scenario.expect {
+        Expect::Pass if report.verdict == Verdict::Void => {
+            let cure = "use milder faults, or write `expect void`";
+            Some(match &scenario.expect_line {
+                Line { number: 0, .. } => format!("{seen}; that is no pass, so {cure}"),
+                Line { number, text, .. } => {
+                    format!("line {number} (`{text}`) does not hold, because {seen}; {cure}")
+                }
+            })
+        }
         Expect::Pass => report.failed().then_some(seen),
         Expect::Void => (report.verdict != Verdict::Void).then_some(seen),
         Expect::Violation { verdict, rule } => {

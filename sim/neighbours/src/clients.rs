@@ -6,15 +6,15 @@ use crate::mistake::Mistake;
 use crate::site::Site;
 use client_core::{ClientError, ClientRequest, Create};
 use sim_core::internal::{Event, Micros, Port, SocketId};
-use sim_engine::Message;
 use sim_engine::playback::{Playback, settle};
+use sim_engine::{Message, reply_text};
 use sim_model::bytes::Bytes;
 use sim_model::wire::opcode;
 use sim_oracles::violation::Violation;
 use sim_script::names::{client_name, server_name, zxid_name};
 use sim_script::script::{Ask, Line, Op};
 use std::collections::BTreeMap;
-use zk_types::SessionId;
+use zk_types::{ErrorCode, SessionId};
 
 const TIMEOUT_TICKS: u64 = 3;
 const ALL_PERMISSIONS: i32 = 31;
@@ -214,7 +214,12 @@ impl Clients {
                     if let Some(op) = call.op.take() {
                         let outcome = zxid.map_or("error: the server refused it", |_| "ok");
                         let now = site.machines.now();
-                        settle(&mut site.machines.notes.transcript, now, &op, outcome);
+                        let transcript = &mut site.machines.notes.transcript;
+                        settle(transcript, now, &op, outcome);
+                        if let Some(code) = error_of(&frame) {
+                            let reply = reply_text(&Err(ClientError::Server(code)));
+                            self.playback.check_set_up(transcript, &op.line, &reply);
+                        }
                     }
                     if let Some(zxid) = zxid {
                         let text = format!("created {} at {}", create.path, zxid_name(zxid));
@@ -246,6 +251,11 @@ impl Clients {
 fn take_frame(received: &mut Vec<u8>) -> Option<Vec<u8>> {
     let end = 4 + usize::try_from(Bytes(received).int().ok()?).ok()?;
     (received.len() >= end).then(|| received.drain(..end).skip(4).collect())
+}
+
+fn error_of(reply: &[u8]) -> Option<ErrorCode> {
+    // It follows the xid and the zxid.
+    ErrorCode::from_code(Bytes(reply.get(12..)?).int().ok()?)
 }
 
 fn zxid_of_success(reply: &[u8]) -> Option<u64> {

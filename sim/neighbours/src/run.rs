@@ -132,6 +132,7 @@ impl Run {
 
     fn submit(&mut self, op: &Op) {
         self.clients.playback.ops += 1;
+        (self.clients.playback).on_turn(&self.site.machines.notes.transcript, &op.line);
         (self.clients).submit(op.client, &op.ask, Some(op), &mut self.site);
     }
 
@@ -334,6 +335,7 @@ impl Run {
     fn inject(&mut self, injection: &Injection) {
         let fault = &injection.fault;
         self.clients.playback.faults += 1;
+        (self.clients.playback).on_turn(&self.site.machines.notes.transcript, &injection.line);
         if let Some(why) = self.refusal_of(fault) {
             self.clients
                 .skip(&injection.line, why, &mut self.site.machines);

@@ -45,7 +45,7 @@ pub struct Injection {
     pub line: Line,
 }
 
-// `Variant = "verb" { "keyword" field: Syntax, ... }`. The doc comments appear in `sim/faults.md`.
+// `Variant = "verb" { "keyword" field: Syntax, ... }`. The doc comments appear in `docs/scenario-reference.md`.
 faults! {
     Processes {
         /// Stops a server now.

@@ -4,7 +4,6 @@
 //! ```text
 //! # Rule: an acknowledged write is never lost.
 //! ensemble 3 servers 1 clients
-//! shipped mechanisms
 //! knob tick = 130000
 //! at 1ms: c1 create /a "x" -> created
 //! when s2 durable 1.2: crash s2 lost back 300ms
@@ -23,20 +22,24 @@ mod fact;
 mod knobs;
 mod layout;
 mod machines;
+mod mechanisms;
 mod neighbours;
 mod old_spellings;
+mod paths;
 mod print;
 mod promised;
 mod rare;
 mod read;
 mod reply;
 mod requests;
+mod slips;
 
 pub use self::delay::TimedLine;
 pub use self::expected::ExpectedLine;
 pub use self::fact::Fact;
 pub use self::layout::{escape_controls, without_comment};
 pub use self::machines::{drop_unknown_machines, unknown_machine};
+pub use self::mechanisms::Mechanisms;
 pub use self::rare::creator;
 pub use self::read::ReadError;
 pub use self::reply::{StatedReply, error_name, part_error_name};
@@ -53,14 +56,18 @@ const MUTANT: &str = "Mutant:";
 pub struct Scenario {
     /// The comment lines.
     pub title: Vec<String>,
-    /// Whether it has the statement `shipped mechanisms`, whose effect is already in the script.
-    pub has_shipped_mechanisms: bool,
+    /// Their effect is already in the script.
+    pub mechanisms: Mechanisms,
+    /// Whether it has a `seed` line, as the recording of a random run does.
+    pub has_seed: bool,
     /// The settings and the `at` lines.
     pub script: Script,
     /// The `when` lines, in order.
     pub anchored: Vec<Anchored>,
     /// The expected end of the run.
     pub expect: Expect,
+    /// The line that states that end, if one does.
+    pub expect_line: Line,
     /// What the transcript must show and must not show, in order.
     pub expected_lines: Vec<ExpectedLine>,
     /// The lines that are valid, but probably not what their author meant.
@@ -68,14 +75,17 @@ pub struct Scenario {
 }
 
 impl Scenario {
-    /// A scenario that only demands that `script` passes.
+    /// The recording of a run, which only demands that `script` passes. Its knobs name each
+    /// mechanism that the run has.
     pub fn of(script: Script) -> Self {
         Scenario {
             title: Vec::new(),
-            has_shipped_mechanisms: false,
+            mechanisms: Mechanisms::Bare,
+            has_seed: true,
             script,
             anchored: Vec::new(),
             expect: Expect::Pass,
+            expect_line: Line::default(),
             expected_lines: Vec::new(),
             warnings: Vec::new(),
         }
@@ -95,7 +105,7 @@ impl Scenario {
     /// The value of each setting that no line sets.
     pub fn default_knobs(&self) -> Settings {
         let baseline = Settings::default();
-        if !self.has_shipped_mechanisms {
+        if self.mechanisms != Mechanisms::Shipped {
             return baseline;
         }
         Settings {
@@ -152,7 +162,6 @@ pub enum What {
 /// How a scenario ends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Expect {
-    /// Also accepts a void run, because files from before that verdict must keep working.
     Pass,
     Void,
     /// For a run with a mutant, or beyond the fault budget.

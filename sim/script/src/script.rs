@@ -2,7 +2,7 @@
 
 use crate::fault::Injection;
 use crate::options::{Options, Profile, Tracing};
-use crate::scenario::StatedReply;
+use crate::scenario::{StatedReply, escape_controls};
 use crate::settings::Settings;
 use client_core::ClientRequest;
 use sim_core::internal::{Micros, NoiseRules};
@@ -55,6 +55,9 @@ pub struct Line {
     pub text: String,
     /// Whether it ends with `if possible`, so that the action may be skipped.
     pub is_optional: bool,
+    /// Whether its request only prepares what the file checks, and so must find its znode and have
+    /// the right to use it.
+    pub is_set_up: bool,
     /// What follows the `->` after a request.
     pub reply: Option<StatedReply>,
 }
@@ -75,6 +78,23 @@ impl Line {
                 "line {number} (`{text}`) was skipped, because {why}; \
                  correct the line, or add `if possible` to its end"
             )
+        })
+    }
+
+    /// Why this reply fails the scenario, unless an `expect` line states it.
+    pub fn failed_set_up(&self, reply: &str) -> Option<String> {
+        let Line { number, text, .. } = self;
+        let (error, _) = reply.strip_prefix("error ")?.split_once(':')?;
+        let cure = match error {
+            "NoNode" => "correct the path, or create the znode or its parent first",
+            "NoAuth" => "correct the ACL, or `auth` first",
+            _ => return None,
+        };
+        self.is_set_up.then(|| {
+            escape_controls(&format!(
+                "line {number} (`{text}`) failed with {error}, which the file does not state; \
+                 {cure}, or add `-> error {error}` if you mean it"
+            ))
         })
     }
 }

@@ -158,6 +158,11 @@ pub(crate) fn duration(word: &str) -> Parsed<Micros> {
     for digit in part.chars() {
         unit /= 10;
         let digit = u64::from(digit.to_digit(10).ok_or_else(wrong)?);
+        if unit == 0 && digit > 0 {
+            return invalid(format_args!(
+                "`{word}` is finer than the clock; round it to 1us"
+            ));
+        }
         micros = micros.checked_add(digit * unit).ok_or_else(wrong)?;
     }
     Ok(micros)

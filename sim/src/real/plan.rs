@@ -8,7 +8,7 @@ use serde_json::Value;
 use sim_core::internal::{Micros, Port, Survival};
 use sim_script::fault::{Crash, CrashKind, Fault, Partition};
 use sim_script::names::{Machine, server_name};
-use sim_script::scenario::{Expect, Fact, Scenario, What};
+use sim_script::scenario::{Expect, ExpectedLine, Fact, Mechanisms, Scenario, What};
 use sim_script::script::{Ask, Line, Script};
 use sim_script::settings::Settings;
 use std::fmt::Write as _;
@@ -133,6 +133,8 @@ pub struct Plan {
     pub recovery_timeout: Micros,
     /// Faults that are milder here than in the simulator.
     pub milder: Vec<String>,
+    /// The lines that are not checked. One may still state that a request fails.
+    pub expected_lines: Vec<ExpectedLine>,
 }
 
 /// Knobs that real servers and clients have too, and knobs without an effect on servers.
@@ -160,12 +162,7 @@ impl Plan {
     pub fn of(scenario: &Scenario, slower: u64) -> Result<Plan, Vec<String>> {
         let mut translator = Translator::of(&scenario.script.knobs, slower);
         translator.check_knobs(scenario);
-        if matches!(scenario.expect, Expect::Violation { .. }) {
-            translator.refuse(
-                "expect",
-                "real servers have no mutants that could violate a rule",
-            );
-        }
+        translator.check_claims(scenario);
         let mut timed = Vec::new();
         for op in &scenario.script.ops {
             let (client, ask) = (op.client, op.ask.clone());
@@ -197,13 +194,10 @@ impl Plan {
             return Err(translator.refused);
         }
         let knobs = &scenario.script.knobs;
-        Ok(Plan::with(
-            knobs,
-            slower,
-            timed,
-            anchored,
-            translator.milder,
-        ))
+        Ok(Plan {
+            expected_lines: scenario.expected_lines.clone(),
+            ..Plan::with(knobs, slower, timed, anchored, translator.milder)
+        })
     }
 
     /// The plan of a seeded run for real servers, without the parts that real servers cannot play.
@@ -272,6 +266,7 @@ impl Plan {
             ends: knobs.faults_end * slower,
             recovery_timeout: tick * (4 * limits + 40) + 30_000_000 + 4 * session_timeout,
             milder,
+            expected_lines: Vec::new(),
         }
     }
 }
@@ -341,7 +336,27 @@ impl Translator {
         self.refused.push(format!("{line}: {why}"));
     }
 
-    /// Real servers always have the shipped mechanisms, so a scenario may ask for them.
+    /// Refuses a verdict, or a kind of server, that a run on real servers cannot have.
+    fn check_claims(&mut self, scenario: &Scenario) {
+        let Line { number, text, .. } = &scenario.expect_line;
+        let why = match scenario.expect {
+            Expect::Pass => None,
+            Expect::Void => Some("only a simulated run can be void"),
+            Expect::Violation { .. } => {
+                Some("real servers have no mutants that could violate a rule")
+            }
+        };
+        if let Some(why) = why {
+            self.refuse(text, &format!("{why}; delete line {number}"));
+        }
+        if scenario.mechanisms == Mechanisms::Bare {
+            self.refuse(
+                "bare mechanisms",
+                "real servers always have the shipped mechanisms; delete the line",
+            );
+        }
+    }
+
     fn check_knobs(&mut self, scenario: &Scenario) {
         let as_value =
             |knobs: &Settings| serde_json::to_value(knobs).expect("knobs are plain data");

@@ -1,6 +1,8 @@
 //! Compares a real server's reply with the one that the scenario states.
 
 use sim_core::internal::Micros;
+use sim_script::names::client_name;
+use sim_script::scenario::ExpectedLine;
 use sim_script::script::Line;
 
 /// A request of a scenario that a client has taken.
@@ -17,6 +19,14 @@ pub struct SentRequest {
 }
 
 impl SentRequest {
+    /// Why the scenario fails, if this is a failed set-up that none of the lines states.
+    pub fn failed_set_up(&self, client: usize, expected: &[ExpectedLine]) -> Option<String> {
+        let (_, reply) = self.reply.as_ref()?;
+        let shown = format!("{} {} -> {reply}", client_name(client), self.text);
+        let is_stated = expected.iter().any(|it| it.states_reply_in(&shown));
+        self.line.failed_set_up(reply).filter(|_| !is_stated)
+    }
+
     /// Why the scenario fails because of this request; `None` unless its stated reply is wrong.
     pub fn complaint(&self, faults_end: Micros) -> Option<String> {
         let stated = self.line.reply.as_ref()?;
@@ -67,6 +77,28 @@ mod tests {
             reply: reply.map(|(at, text)| (at, text.to_owned())),
         };
         request.complaint(script.knobs.faults_end)
+    }
+
+    #[test]
+    fn a_set_up_must_not_fail_unless_a_line_says_so() {
+        let failure = |rest: &str| {
+            let mut scenario = Scenario::read(&format!("at 1s: c1 get /a{rest}")).expect(rest);
+            let request = SentRequest {
+                line: scenario.script.ops.remove(0).line,
+                text: "get /a".to_owned(),
+                sent_at: 1_000_000,
+                reply: Some((1_500_000, "error NoNode: it is missing".to_owned())),
+            };
+            request.failed_set_up(0, &scenario.expected_lines)
+        };
+        assert!(failure("").is_some_and(|it| it.starts_with("line 1 ")));
+        for rest in [
+            " -> error",
+            "\nexpect c1 get /a -> error NoNode",
+            "\nseed 1",
+        ] {
+            assert_eq!(failure(rest), None, "{rest}");
+        }
     }
 
     #[test]

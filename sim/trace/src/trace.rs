@@ -65,7 +65,17 @@ pub struct Header {
 }
 
 impl Header {
+    /// Ends the settings of a scenario whose servers are not those that we ship.
+    pub const BARE: &str = "without the shipped mechanisms";
+
+    pub fn is_bare(&self) -> bool {
+        self.drawn.ends_with(Header::BARE)
+    }
+
     pub fn title(&self) -> String {
+        if self.is_bare() {
+            return format!("scenario {}", Header::BARE);
+        }
         if self.profile.is_empty() {
             return "scenario".to_owned();
         }

@@ -37,6 +37,9 @@ pub(crate) struct Options {
     /// Multiply all times, including ticks, by this factor; useful on a busy machine.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=100))]
     slower: u64,
+    /// Play files that have `expect` lines, which real servers cannot check, without those lines.
+    #[arg(long)]
+    skip_expect: bool,
     /// How many times to run each scenario.
     #[arg(long, default_value_t = 1)]
     rounds: usize,
@@ -119,6 +122,9 @@ fn rerun_command(options: &Options, scenario: &Scenario) -> String {
     if options.apache {
         invocation.push_str(" --apache");
     }
+    if options.skip_expect {
+        invocation.push_str(" --skip-expect");
+    }
     if options.slower != 1 {
         invocation.push_str(&format!(" --slower {}", options.slower));
     }
@@ -145,6 +151,9 @@ fn play(
     }
     if options.apache {
         invocation.arg("--apache");
+    }
+    if options.skip_expect {
+        invocation.arg("--skip-expect");
     }
     if options.json {
         invocation.arg("--json");

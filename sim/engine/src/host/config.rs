@@ -180,7 +180,7 @@ mod tests {
 
     /// A mechanism that the library gains needs a knob, or old files would change their meaning.
     #[test]
-    fn a_scenario_without_the_statement_has_no_mechanism_of_the_library() {
+    fn a_bare_scenario_has_no_mechanism_of_the_library() {
         let mechanisms = |settings: replica::Settings| {
             let text = format!("{settings:#?}");
             let fields = text.lines().filter_map(|line| line.strip_prefix("    "));
@@ -190,7 +190,7 @@ mod tests {
         };
         assert!(!mechanisms(replica::Settings::new(id(0))).is_empty());
         assert_eq!(
-            mechanisms(server_of("ensemble 3 servers 1 clients", 0)),
+            mechanisms(server_of("bare mechanisms", 0)),
             [""; 0],
             "add a knob that is off in settings/baseline.rs, and on in settings/shipped.rs"
         );

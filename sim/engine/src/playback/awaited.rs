@@ -2,8 +2,10 @@
 
 use super::Playback;
 use crate::environment::Environment;
-use sim_core::internal::{ConnNumber, Micros, Side, SocketEvent, SocketIo};
+use crate::host::Host;
+use sim_core::internal::{ConnNumber, IoFault, Micros, Side, SocketEvent, SocketIo};
 use sim_script::fault::{Crash, Fault, Task};
+use std::collections::BTreeMap;
 
 /// What an injected fault waits for.
 #[derive(Clone, PartialEq, Eq)]
@@ -19,6 +21,14 @@ pub(crate) enum Awaited {
     Link(usize, Micros),
     /// A server reaches the step at which this task is held.
     Step(usize, Task),
+    /// One more of a server's disk operations fails with this error.
+    DiskFailure {
+        server: usize,
+        error: IoFault,
+        /// How many had failed before.
+        failures: u64,
+        until: Micros,
+    },
 }
 
 impl Awaited {
@@ -28,6 +38,7 @@ impl Awaited {
         fault: &Fault,
         running: &[usize],
         open: &[ConnNumber],
+        hosts: &[Host],
         env: &Environment,
     ) -> Option<Self> {
         let end = |duration: Micros| (env.queue.now() + duration).min(env.settings.faults_end);
@@ -49,9 +60,6 @@ impl Awaited {
             | Fault::SlowSyncs {
                 server, duration, ..
             }
-            | Fault::IoErrors {
-                server, duration, ..
-            }
             | Fault::FillDisk {
                 server, duration, ..
             }
@@ -60,6 +68,17 @@ impl Awaited {
             {
                 Awaited::Start(server, end(duration))
             }
+            Fault::IoErrors {
+                server,
+                error,
+                duration,
+                ..
+            } => Awaited::DiskFailure {
+                server,
+                error,
+                failures: disk_failures(hosts.get(server)?, error),
+                until: end(duration),
+            },
             Fault::Storm { .. } => {
                 let mut dials = env.net.open();
                 dials.retain(|conn| Some(conn) > open.last());
@@ -80,11 +99,46 @@ impl Awaited {
             Awaited::Connection(_) => "the server accepted none of the connections",
             Awaited::Step(..) => "the server never reached that step while the faults lasted",
             Awaited::Link(..) => "the server had no quorum connection then",
+            Awaited::DiskFailure {
+                error: IoFault::Full | IoFault::SnapshotsFull,
+                ..
+            } => {
+                "no disk operation failed (the server was down, or needed no new space: write \
+                 more than `segment_bytes`, or request a snapshot, while the disk is full)"
+            }
+            Awaited::DiskFailure { .. } => {
+                "no disk operation failed (the server was down, or did not use that part of its \
+                 disk: send a write, or request a snapshot, while the fault lasts)"
+            }
         }
     }
 }
 
+fn disk_failures(host: &Host, error: IoFault) -> u64 {
+    let mut counts = BTreeMap::new();
+    host.disk.counters().add_to(&mut counts);
+    counts.get(error.name()).copied().unwrap_or_default()
+}
+
 impl Playback {
+    /// Runs after each event, since a server's steps, its recovery and the operator all use a disk.
+    pub(crate) fn follow_disks(&mut self, hosts: &[Host], now: Micros) {
+        self.awaited.retain_mut(|(it, _)| {
+            let Awaited::DiskFailure {
+                server,
+                error,
+                failures,
+                until,
+            } = it
+            else {
+                return true;
+            };
+            // The count goes back if the disk is replaced by an earlier copy.
+            let before = std::mem::replace(failures, disk_failures(&hosts[*server], *error));
+            *failures <= before || now > *until
+        });
+    }
+
     /// A server has crashed within one of its own steps.
     pub(crate) fn on_crash(&mut self, server: usize, crash: Crash) {
         // A later plan replaces an earlier one.

@@ -1,6 +1,6 @@
 //! Abbreviates the watch events of loads, of which a transcript can have thousands.
 
-use crate::workload::load;
+use sim_script::fault::LoadKind;
 use sim_trace::notes::Note;
 use std::collections::BTreeMap;
 
@@ -34,5 +34,5 @@ fn is_event_of_a_load(note: &Note) -> bool {
     let event = note.what.strip_prefix("sees ");
     event
         .and_then(|event| event.split_once(' '))
-        .is_some_and(|(_, path)| load::writes(path))
+        .is_some_and(|(_, path)| LoadKind::writes(path))
 }

@@ -9,9 +9,9 @@ pub(crate) const LEAK_BYTES: usize = 4 << 10;
 /// The size of a small ephemeral's value, like that of a service registration.
 pub(crate) const EPHEMERAL_BYTES: usize = 200;
 const CREATES_PER_MULTI: usize = 10;
-const DIRECTORY: &str = "/directory";
-const VALUE: &str = "/value";
-const LEAK: &str = "/leak";
+const DIRECTORY: &str = LoadKind::DIRECTORY;
+const VALUE: &str = LoadKind::VALUE;
+const LEAK: &str = LoadKind::LEAK;
 
 /// `tag` distinguishes these paths and values from those of any other load.
 pub(super) fn requests(kind: LoadKind, count: usize, tag: &str) -> Vec<ClientRequest> {
@@ -55,12 +55,4 @@ pub(super) fn requests(kind: LoadKind, count: usize, tag: &str) -> Vec<ClientReq
             .map(|nth| exists(format!("/{tag}-{nth:-<LEAK_BYTES$}"), watch))
             .collect(),
     }
-}
-
-/// Whether a load may write this znode.
-pub(crate) fn writes(path: &str) -> bool {
-    let mut rests = [DIRECTORY, VALUE, LEAK]
-        .into_iter()
-        .filter_map(|it| path.strip_prefix(it));
-    rests.any(|rest| rest.is_empty() || rest.starts_with('/'))
 }

@@ -181,6 +181,7 @@ impl World {
         let refusal = self.refusal_of(&op);
         if let Some(playback) = &mut self.env.playback {
             let transcript = &mut self.env.notes.transcript;
+            playback.on_turn(transcript, line);
             match refusal {
                 Some(why) => playback.skip(transcript, op.at, line, why),
                 None => playback.on_submitted(
@@ -207,9 +208,12 @@ impl World {
             return self.inject(fault, kind).map(drop);
         };
         playback.miss = None;
+        if !matches!(fault, Fault::Point { .. }) {
+            playback.on_turn(&self.env.notes.transcript, line);
+        }
         let (running, open) = (self.ensemble.running(), self.env.net.open());
         let injected = self.try_inject(fault, kind)?;
-        let awaited = Awaited::by(fault, &running, &open, &self.env);
+        let awaited = Awaited::by(fault, &running, &open, &self.ensemble.hosts, &self.env);
         let playback = self.env.playback.as_mut().expect("it was seen above");
         let miss = playback.miss.take();
         match injected.err().or(miss.as_deref()) {

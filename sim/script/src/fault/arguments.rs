@@ -150,7 +150,7 @@ pub enum Task {
     Removal,
 }
 
-/// The operation that a `load` repeats; see `docs/scenarios.md`.
+/// The operation that a `load` repeats; see `docs/scenario-reference.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum LoadKind {
@@ -169,6 +169,16 @@ pub enum LoadKind {
 impl LoadKind {
     /// The size of an upload or a download.
     pub const VALUE_BYTES: usize = 15 << 10;
+    pub const DIRECTORY: &str = "/directory";
+    pub const VALUE: &str = "/value";
+    pub const LEAK: &str = "/leak";
+
+    /// Whether a load may write this znode.
+    pub fn writes(path: &str) -> bool {
+        let roots = [LoadKind::DIRECTORY, LoadKind::VALUE, LoadKind::LEAK];
+        let mut rests = roots.into_iter().filter_map(|it| path.strip_prefix(it));
+        rests.any(|rest| rest.is_empty() || rest.starts_with('/'))
+    }
 }
 
 /// The fields of `replica::Config` that may differ after a restart.

@@ -113,7 +113,7 @@ pub(super) fn join(words: &[&str]) -> String {
 }
 
 impl Fault {
-    /// The rows of the syntax table in `sim/faults.md`.
+    /// The rows of the syntax table in `docs/scenario-reference.md`.
     pub fn syntax_table() -> String {
         let line = |row: &Row| {
             format!(
@@ -202,7 +202,8 @@ impl FromStr for Fault {
     fn from_str(line: &str) -> Parsed<Fault> {
         let start = Words::of(line)?;
         let mut furthest = 0;
-        let mut message = format!("unknown fault `{line}`; sim/faults.md lists the faults");
+        let mut message =
+            format!("unknown fault `{line}`; docs/scenario-reference.md lists the faults");
         for row in Fault::ROWS {
             let words = &mut start.clone();
             match (row.read)(words).and_then(|fault| words.end().map(|()| fault)) {

@@ -7,8 +7,8 @@ use crate::words::{Parsed, invalid};
 use serde_json::{Map, Value};
 use zk_types::Zxid;
 
-/// `text` is what follows the word `knob`.
-pub(super) fn read(settings: &mut Settings, text: &str) -> Parsed<()> {
+/// `text` is what follows the word `knob`. A recorded file may have any field that its release had.
+pub(super) fn read(settings: &mut Settings, text: &str, is_recorded: bool) -> Parsed<()> {
     let Some((name, text)) = text.split_once('=') else {
         return invalid("a knob has a name, `=` and a value, as in `knob tick = 200000`");
     };
@@ -43,10 +43,34 @@ pub(super) fn read(settings: &mut Settings, text: &str) -> Parsed<()> {
     old_spellings::upgrade_knob(name, &mut value);
     check_range(name, &value).or_else(|error| invalid(format_args!("{error}; {}", advice())))?;
     knobs.insert(name.to_owned(), value);
-    *settings = serde_json::from_value(Value::Object(knobs))
+    let knobs = Value::Object(knobs);
+    *settings = serde_json::from_value(knobs.clone())
         .map_err(wrong)
         .or_else(invalid)?;
+    if !is_recorded && let Some(field) = ignored_field(&knobs, &format!("/{name}")) {
+        let error = format!("`{name}` has no field `{field}`; {}", advice());
+        return invalid(escape_controls(&error));
+    }
     Ok(())
+}
+
+/// The first field at or below the JSON pointer that nothing reads. No setting is a fraction, so
+/// only such a field can hold one.
+fn ignored_field(knobs: &Value, pointer: &str) -> Option<String> {
+    let value = knobs.pointer(pointer)?;
+    if let Value::Array(items) = value {
+        return (0..items.len()).find_map(|at| ignored_field(knobs, &format!("{pointer}/{at}")));
+    }
+    let fields = value.as_object()?.keys();
+    let mut fields = fields.filter(|it| !old_spellings::REMOVED_FIELDS.contains(&it.as_str()));
+    fields.find_map(|field| {
+        let mut changed = knobs.clone();
+        changed.pointer_mut(pointer)?[field] = Value::from(0.5);
+        match serde_json::from_value::<Settings>(changed) {
+            Ok(_) => Some(field.clone()),
+            Err(_) => ignored_field(knobs, &format!("{pointer}/{field}")),
+        }
+    })
 }
 
 fn by_name(settings: &Settings) -> Map<String, Value> {

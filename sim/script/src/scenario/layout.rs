@@ -86,11 +86,26 @@ pub(super) fn parts(mut text: &str) -> Vec<&str> {
     parts
 }
 
-/// Only whole words match, so `version 1` is not found in `version 12`, nor `/a` in `/a/b`.
+/// Only whole words, paths and values match. So `version 1` is not found in `version 12`, `/a` not
+/// in `/a/b` or `/a:1`, and `"x"` not in `"x" times 40`.
 pub(super) fn begins_with(text: &str, beginning: &str) -> bool {
-    text.strip_prefix(beginning).is_some_and(|rest| {
-        rest.is_empty() || rest.starts_with([' ', ',', ':']) || rest.starts_with("; ")
-    })
+    let Some(rest) = text.strip_prefix(beginning) else {
+        return false;
+    };
+    if beginning.ends_with('"') && rest.starts_with(" times ") {
+        return false;
+    }
+    let last_word = beginning.rsplit(' ').next().unwrap_or_default();
+    let (attached, _) = rest.split_once(' ').unwrap_or((rest, ""));
+    match attached {
+        "" | "," | ":" | ";" => true,
+        _ => attached.starts_with([',', ':']) && !last_word.starts_with('/'),
+    }
+}
+
+/// A request has no punctuation of its own, so a comma or a colon in it is part of a path.
+pub(super) fn request_begins_with(request: &str, beginning: &str) -> bool {
+    begins_with(request, beginning) && !request[beginning.len()..].starts_with([',', ':', ';'])
 }
 
 /// Makes control characters visible, so that a terminal does not act on them.

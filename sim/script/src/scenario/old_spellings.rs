@@ -27,6 +27,9 @@ const RENAMED_KNOBS: Renames = &[
 /// draws of a seed.
 const REMOVED_KNOBS: &[&str] = &["earlier_handshakes", "faults_least", "ops_least"];
 
+/// Fields of knobs that are ignored, for the same reasons.
+pub(super) const REMOVED_FIELDS: &[&str] = &["phrases_only"];
+
 const RENAMED_KINDS: Renames = &[
     ("rot", "bit-flip"),
     ("nonsense", "malformed-traffic"),

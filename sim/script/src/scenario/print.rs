@@ -81,9 +81,7 @@ impl Scenario {
         let knobs = &script.knobs;
         let (servers, clients) = (knobs.servers, knobs.clients);
         lines.push(format!("ensemble {servers} servers {clients} clients"));
-        if self.has_shipped_mechanisms {
-            lines.push("shipped mechanisms".to_owned());
-        }
+        lines.extend(self.mechanisms.statement().map(str::to_owned));
         let defaults = Settings {
             servers,
             clients,
@@ -101,17 +99,15 @@ impl Scenario {
         {
             lines.push(format!("knob {name} = {value}"));
         }
-        let mut is_seeded = false;
         for domain in Domain::ALL {
             let rule = script.noise.0.get(&domain).unwrap_or(&Rule::On);
             if *rule != Rule::Off {
                 let name = as_value(&domain);
                 let name = name.as_str().expect("a domain is a word");
                 lines.push(format!("noise {name} {}", as_value(rule)));
-                is_seeded = true;
             }
         }
-        if is_seeded || script.seed != 0 {
+        if self.has_seed {
             lines.push(format!("seed {} {}", script.seed, script.profile));
         }
     }

@@ -1,9 +1,11 @@
 //! The wordings that transcripts keep between releases. `expect no` takes only these, because a
 //! line that can never appear would always pass.
 
-use super::layout::{begins_with, escape_controls, first_word, parts, split_once_unquoted};
-use super::reply::is_error_name;
-use super::{ExpectedLine, ReadError, Scenario, What, machines, requests};
+use super::layout::{
+    begins_with, escape_controls, first_word, parts, request_begins_with, split_once_unquoted,
+};
+use super::reply::printed_error_name;
+use super::{ExpectedLine, ReadError, Scenario, What, machines, paths, requests};
 use crate::fault::Fault;
 use crate::names::{Machine, client_name};
 use crate::words::{Words, numbered};
@@ -25,25 +27,21 @@ const WORDINGS: [&str; 12] = [
     "SERVER synchronises SERVER by DIFF|TRUNC|SNAP",
 ];
 
-/// Rejects or warns about the expected lines that could pass by mistake.
-pub(super) fn check(scenario: &mut Scenario) -> Result<(), ReadError> {
-    for line in &scenario.expected_lines {
-        let about = |what: &str| ReadError {
-            line: line.number,
-            what: escape_controls(&format!("`{line}` {what}")),
-        };
-        if line.is_forbidden
-            && let Some(what) = refusal(&line.text, scenario)
-        {
-            return Err(about(&what));
+/// Rejects the forbidden lines that could pass by mistake.
+pub(super) fn check(scenario: &Scenario) -> Result<(), ReadError> {
+    for line in scenario.expected_lines.iter().filter(|it| it.is_forbidden) {
+        let why = unpromised(&line.text, scenario).or_else(|| impossible(line, scenario));
+        if let Some(why) = why {
+            return Err(ReadError {
+                line: line.number,
+                what: escape_controls(&format!("`{line}` {why}")),
+            });
         }
-        let warning = warning(line, scenario).map(about);
-        scenario.warnings.extend(warning);
     }
     Ok(())
 }
 
-fn refusal(text: &str, scenario: &Scenario) -> Option<String> {
+fn unpromised(text: &str, scenario: &Scenario) -> Option<String> {
     let (subject, rest) = first_word(text);
     let (is_promised, names) = if is_request(text) {
         (is_scripted(text, scenario) || fits_request(rest), subject)
@@ -63,27 +61,29 @@ fn refusal(text: &str, scenario: &Scenario) -> Option<String> {
     }
     (!is_promised).then(|| {
         "could pass by mistake, because no promised wording begins like that; use one from \
-         \"Expected lines\" in docs/scenarios.md, such as `expect no s1 is leading`"
+         \"Expected lines\" in docs/scenario-reference.md, such as `expect no s1 is leading`"
             .to_owned()
     })
 }
 
-fn warning(line: &ExpectedLine, scenario: &Scenario) -> Option<&'static str> {
-    if !is_request(&line.text) {
-        return None;
+/// Why this scenario cannot produce a line that is worded correctly.
+fn impossible(line: &ExpectedLine, scenario: &Scenario) -> Option<String> {
+    let text = &line.text;
+    if line.is_request && !is_scripted(text, scenario) && !is_reply_to_scripted(text, scenario) {
+        return Some(
+            "always holds, because no line sends that request; write it as its line does, with \
+             all its options"
+                .to_owned(),
+        );
     }
-    if line.is_forbidden {
-        return (!is_scripted(&line.text, scenario) && !is_reply_to_scripted(&line.text, scenario))
-            .then_some(
-                "always holds, because no line sends that request; write it with all its options",
-            );
-    }
-    split_once_unquoted(&line.text, " -> ")
-        .is_none()
-        .then_some("also holds if the request fails or gets no reply; add `->` and the reply")
+    let path = paths::untouched(line, scenario)?;
+    Some(format!(
+        "always holds, because no request touches {path}; correct the path, and give a \
+         sequential znode its ten digits"
+    ))
 }
 
-fn is_request(text: &str) -> bool {
+pub(super) fn is_request(text: &str) -> bool {
     let (subject, rest) = first_word(text);
     fits_word(subject, "CLIENT") && fits_request(first_word(rest).0)
 }
@@ -91,8 +91,9 @@ fn is_request(text: &str) -> bool {
 /// Whether the line of one of the scenario's requests begins like `text`, whatever its reply.
 fn is_scripted(text: &str, scenario: &Scenario) -> bool {
     scenario.actions().iter().any(|(_, what)| match what {
-        What::Ask { client, ask } => requests::print(ask)
-            .is_ok_and(|it| begins_with(&format!("{} {it} ->", client_name(*client)), text)),
+        What::Ask { client, ask } => requests::print(ask).is_ok_and(|it| {
+            request_begins_with(&format!("{} {it} ->", client_name(*client)), text)
+        }),
         What::Do(_) => false,
     })
 }
@@ -155,11 +156,10 @@ fn fits_value(reply: &str) -> bool {
 
 fn fits_list(reply: &str) -> bool {
     let is_name = |name: &str| !name.is_empty() && !name.contains([' ', ',', '"', ']']);
-    reply == "[]"
-        || reply.strip_prefix('[').is_some_and(|rest| {
-            let mut names = rest.strip_suffix([']', ',']).unwrap_or(rest).split(", ");
-            names.clone().is_sorted() && names.all(is_name)
-        })
+    let names = reply.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
+    names.is_some_and(|names| {
+        names.is_empty() || names.split(", ").is_sorted() && names.split(", ").all(is_name)
+    })
 }
 
 /// Whether `text` is a beginning of the wording.
@@ -184,7 +184,7 @@ fn fits_word(word: &str, pattern: &str) -> bool {
         "CLIENT" => matches!(machine(word), Some(Machine::Client(_))),
         "MACHINE" => machine(word).is_some(),
         "PATH" => ZnodePath::parse(word).is_ok(),
-        "NAME" => is_error_name(word),
+        "NAME" => printed_error_name(word).is_some(),
         "N" => word.parse::<u64>().is_ok_and(|it| it.to_string() == word),
         _ => pattern.split('|').any(|it| it == word),
     }

@@ -2,13 +2,16 @@
 //! such as latency.
 
 use super::layout::{first_word, split_once_unquoted, strip_if_possible, without_comment};
-use super::{Anchored, Expect, ExpectedLine, Fact, Scenario, StatedReply, Verdict, What, requests};
-use super::{knobs, old_spellings};
+use super::{
+    Anchored, Expect, ExpectedLine, Fact, Mechanisms, Scenario, StatedReply, Verdict, What,
+};
+use super::{knobs, old_spellings, requests, slips};
 use crate::fault::Injection;
 use crate::options::Profile;
 use crate::script::{Ask, Line, Op, Script};
 use crate::settings::Settings;
 use crate::words::{Parsed, SyntaxError, Words, duration, invalid, numbered};
+use client_core::ClientRequest;
 use sim_core::internal::{Domain, NoiseRules, Rule};
 use std::collections::BTreeMap;
 
@@ -26,6 +29,9 @@ const SERVERS_MAX: usize = 32;
 /// Servers and clients together. Their addresses differ in one byte.
 const MACHINES_MAX: usize = 255;
 
+const VERDICT: &str = "verdict";
+const MECHANISMS: &str = "mechanisms";
+
 impl Scenario {
     /// Reads a scenario.
     ///
@@ -33,22 +39,26 @@ impl Scenario {
     /// The first invalid line.
     pub fn read(text: &str) -> Result<Scenario, ReadError> {
         let scenario = Scenario::read_over(Settings::default(), text)?;
-        if scenario.has_shipped_mechanisms {
-            return Scenario::read_as_shipped(text);
+        match scenario.mechanisms {
+            Mechanisms::Bare => Ok(scenario),
+            Mechanisms::AsRecorded if scenario.has_seed => Ok(scenario),
+            Mechanisms::Shipped | Mechanisms::AsRecorded => scenario.read_again_as_shipped(text),
         }
-        Ok(scenario)
     }
 
-    /// Reads a scenario as if it had the statement `shipped mechanisms`.
+    /// Reads a scenario with the shipped mechanisms, whatever it says about them.
     ///
     /// # Errors
     /// The first invalid line.
     pub fn read_as_shipped(text: &str) -> Result<Scenario, ReadError> {
-        // Two passes, so that the times follow the tick and each knob wins, wherever its line is.
-        let baseline = Scenario::read_over(Settings::default(), text)?;
-        let shipped = Settings::shipped(baseline.script.knobs.tick);
+        Scenario::read_over(Settings::default(), text)?.read_again_as_shipped(text)
+    }
+
+    /// Two passes, so that the times follow the tick and each knob wins, wherever its line is.
+    fn read_again_as_shipped(&self, text: &str) -> Result<Scenario, ReadError> {
+        let shipped = Settings::shipped(self.script.knobs.tick);
         Ok(Scenario {
-            has_shipped_mechanisms: true,
+            mechanisms: Mechanisms::Shipped,
             ..Scenario::read_over(shipped, text)?
         })
     }
@@ -63,6 +73,8 @@ impl Scenario {
             noise: NoiseRules::silent(),
         });
         scenario.script.knobs.has_scripted_faults = true;
+        scenario.mechanisms = Mechanisms::AsRecorded;
+        scenario.has_seed = (text.lines()).any(|it| first_word(without_comment(it)).0 == "seed");
         // A later line may make room again, so only the final number counts.
         let mut too_many_since = None;
         let mut set_by = BTreeMap::new();
@@ -80,7 +92,12 @@ impl Scenario {
                 let what = format!(
                     "this overrides the {setting} of line {earlier}; delete one of the two"
                 );
-                scenario.warnings.push(ReadError { line: number, what });
+                let error = ReadError { line: number, what };
+                // These say what the file claims, so one of the two claims would go unchecked.
+                if [VERDICT, MECHANISMS].contains(&setting.as_str()) {
+                    return Err(error);
+                }
+                scenario.warnings.push(error);
             }
             let Settings {
                 servers, clients, ..
@@ -102,7 +119,8 @@ impl Scenario {
         }
         super::machines::check(&scenario)?;
         super::neighbours::check(&scenario)?;
-        super::promised::check(&mut scenario)?;
+        slips::check(&scenario)?;
+        super::promised::check(&scenario)?;
         scenario.script.ops.sort_by_key(|op| op.at);
         scenario.script.faults.sort_by_key(|injection| injection.at);
         Ok(scenario)
@@ -118,43 +136,23 @@ impl Scenario {
         match verb {
             "" => Ok(()),
             "ensemble" => self.read_ensemble(rest),
-            "shipped" => {
+            "shipped" | "bare" => {
                 let words = &mut Words::of(rest)?;
                 words.expect("mechanisms")?;
-                self.has_shipped_mechanisms = true;
+                self.mechanisms = match verb {
+                    "shipped" => Mechanisms::Shipped,
+                    _ => Mechanisms::Bare,
+                };
                 words.end()
             }
-            "knob" => knobs::read(&mut self.script.knobs, rest),
+            "knob" => knobs::read(&mut self.script.knobs, rest, self.has_seed),
             "noise" => self.read_noise(rest),
             "seed" => self.read_seed(rest),
             "at" | "when" => {
-                let Some((trigger, what)) = rest.split_once(':') else {
+                let Some((trigger, action)) = rest.split_once(':') else {
                     return invalid("expected a colon, and then a request or a fault");
                 };
-                let optional = strip_if_possible(what);
-                let (what, reply) = read_action(optional.unwrap_or(what).trim())?;
-                let is_request = matches!(
-                    what,
-                    What::Ask {
-                        ask: Ask::Request(_),
-                        ..
-                    }
-                );
-                if is_request && reply.is_none() && split_once_unquoted(text, "->").is_some() {
-                    let what =
-                        "this `->` is part of a path; to state a reply, put spaces around it"
-                            .to_owned();
-                    self.warnings.push(ReadError { line: number, what });
-                }
-                if let Some(what) = reply.as_ref().and_then(StatedReply::warning) {
-                    self.warnings.push(ReadError { line: number, what });
-                }
-                let line = Line {
-                    number,
-                    text: text.to_owned(),
-                    is_optional: optional.is_some(),
-                    reply,
-                };
+                let (what, line) = self.read_action_line(number, text, action)?;
                 if verb == "at" {
                     self.read_at(trigger, what, line)
                 } else {
@@ -168,9 +166,53 @@ impl Scenario {
                 self.script.knobs.faults_end = words.duration("a time")?;
                 words.end()
             }
-            "expect" => self.read_expect(number, rest),
+            "expect" => self.read_expect(number, text, rest),
             _ => invalid(format_args!("unknown statement `{verb}`")),
         }
+    }
+
+    /// `text` is the whole statement, and `action` what follows its colon.
+    fn read_action_line(
+        &mut self,
+        number: usize,
+        text: &str,
+        action: &str,
+    ) -> Parsed<(What, Line)> {
+        let optional = strip_if_possible(action);
+        let action = optional.unwrap_or(action).trim();
+        let (what, reply) = read_action(action)?;
+        let mut is_set_up = false;
+        if let What::Ask {
+            ask: Ask::Request(request),
+            ..
+        } = &what
+            && reply.is_none()
+        {
+            if let Some((_, after)) = split_once_unquoted(action, "->") {
+                let what = "this `->` is part of a path; to state a reply, put spaces around it";
+                if slips::looks_like_a_reply(after) {
+                    return invalid(format_args!("{what}, and otherwise quote the path"));
+                }
+                let what = what.to_owned();
+                self.warnings.push(ReadError { line: number, what });
+            }
+            let is_multi = matches!(
+                request,
+                ClientRequest::Multi(_) | ClientRequest::MultiRead(_)
+            );
+            is_set_up = !is_multi && optional.is_none() && !self.has_seed;
+        }
+        if let Some(what) = reply.as_ref().and_then(StatedReply::warning) {
+            self.warnings.push(ReadError { line: number, what });
+        }
+        let line = Line {
+            number,
+            text: text.to_owned(),
+            is_optional: optional.is_some(),
+            is_set_up,
+            reply,
+        };
+        Ok((what, line))
     }
 
     fn read_ensemble(&mut self, rest: &str) -> Parsed<()> {
@@ -243,7 +285,7 @@ impl Scenario {
         Ok(())
     }
 
-    fn read_expect(&mut self, number: usize, rest: &str) -> Parsed<()> {
+    fn read_expect(&mut self, number: usize, text: &str, rest: &str) -> Parsed<()> {
         if let Some(line) = ExpectedLine::read(number, rest) {
             self.expected_lines.push(line);
             return Ok(());
@@ -274,6 +316,7 @@ impl Scenario {
                 rule: from_json(rule)?,
             },
         };
+        (self.expect_line.number, self.expect_line.text) = (number, text.to_owned());
         Ok(())
     }
 }
@@ -283,10 +326,11 @@ fn setting_of(line: &str) -> Option<String> {
     let (verb, rest) = first_word(without_comment(line));
     match verb {
         "ensemble" | "seed" => Some(format!("`{verb}`")),
+        "shipped" | "bare" => Some(MECHANISMS.to_owned()),
         "faults" => Some("`faults end`".to_owned()),
         "knob" => Some(format!("`knob {}`", rest.split_once('=')?.0.trim())),
         "noise" => Some(format!("`noise {}`", first_word(rest).0)),
-        "expect" if ExpectedLine::read(0, rest).is_none() => Some("verdict".to_owned()),
+        "expect" if ExpectedLine::read(0, rest).is_none() => Some(VERDICT.to_owned()),
         _ => None,
     }
 }
@@ -304,7 +348,7 @@ fn read_action(line: &str) -> Parsed<(What, Option<StatedReply>)> {
     if !words.accept("->") {
         words.end().or_else(|error| {
             invalid(format_args!(
-                "{error}; the syntax is `CLIENT REQUEST [-> REPLY] [if possible]`"
+                "{error}; the syntax is `CLIENT REQUEST [-> REPLY [within TIME]] [if possible]`"
             ))
         })?;
         return Ok((What::Ask { client, ask }, None));

@@ -12,7 +12,7 @@ const NO_REPLY: &str = "no reply";
 /// The beginning of the reply that a request must get in time, or `no reply`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StatedReply {
-    text: String,
+    pub(super) text: String,
     /// How long after the request its deadline is. Without this, the deadline is `faults end`.
     pub within: Option<Micros>,
 }
@@ -75,14 +75,30 @@ impl fmt::Display for StatedReply {
 /// Each part of a multi may be cut short, so that no file needs to quote an error's message.
 pub(super) fn reply_begins_with(reply: &str, beginning: &str) -> bool {
     let (seen, stated) = (parts(reply), parts(beginning));
-    let unnamed = Vec::from_iter(seen.iter().copied().map(without_error_name));
-    begins_with(reply, beginning)
-        || begins_with(&unnamed.join(" ; "), beginning)
-        || stated.len() <= seen.len()
-            && seen
-                .iter()
-                .zip(stated)
-                .all(|(seen, stated)| begins_with(seen, stated))
+    stated.len() <= seen.len()
+        && (seen.iter().zip(stated)).all(|(seen, stated)| part_begins_with(seen, stated))
+}
+
+fn part_begins_with(seen: &str, stated: &str) -> bool {
+    // A name may contain spaces and punctuation, so only the end of the reply ends a path or a list.
+    if stated.starts_with("created ") || stated.starts_with('[') {
+        return seen == stated;
+    }
+    let stated = &with_printed_error_name(stated);
+    begins_with(seen, stated) || begins_with(&without_error_name(seen), stated)
+}
+
+/// Whether the request, or one of its parts, has failed or got no reply.
+pub(super) fn is_failure(reply: &str) -> bool {
+    reply == NO_REPLY || parts(reply).iter().any(|it| begins_with(it, "error"))
+}
+
+fn with_printed_error_name(part: &str) -> String {
+    let named = part.strip_prefix("error ").and_then(|rest| {
+        let (word, message) = rest.split_at(rest.find(':').unwrap_or(rest.len()));
+        Some(format!("error {}{message}", printed_error_name(word)?))
+    });
+    named.unwrap_or_else(|| part.to_owned())
 }
 
 /// The files of earlier releases expect `error: MESSAGE`.
@@ -120,7 +136,14 @@ pub fn part_error_name(error: PartError) -> String {
     }
 }
 
-pub(super) fn is_error_name(word: &str) -> bool {
+/// The name that transcripts have for an error. `word` is that name, or the name of ZooKeeper's
+/// exception or of its constant in `KeeperException.Code`.
+pub(super) fn printed_error_name(word: &str) -> Option<String> {
+    let word = match word {
+        "InvalidACL" => "InvalidAcl",
+        "SessionClosedRequireAuth" => "SessionClosedRequireSaslAuth",
+        _ => word,
+    };
     let without_code = [
         "ConnectionLoss",
         "Closed",
@@ -129,8 +152,7 @@ pub(super) fn is_error_name(word: &str) -> bool {
         "UnknownCode",
         "RolledBack",
     ];
-    without_code.contains(&word)
-        || ErrorCode::ALL
-            .iter()
-            .any(|code| error_name(ClientError::Server(*code)) == word)
+    let with_code = ErrorCode::ALL.map(|code| error_name(ClientError::Server(code)));
+    let mut names = with_code.into_iter().chain(without_code.map(str::to_owned));
+    names.find(|name| name == word || name.to_uppercase() == word)
 }

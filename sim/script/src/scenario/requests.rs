@@ -153,11 +153,11 @@ fn read_create(words: &mut Words) -> Parsed<Create> {
     let data = read_data(words)?;
     let mut mode = CreateMode::Persistent;
     let mut reply = CreateReply::Path;
-    let mut acl = Acl::open().to_vec();
+    let mut acl = Vec::new();
     loop {
         mode = match mode {
             _ if words.accept("acl") => {
-                acl = rare::read_acl(words)?;
+                acl.extend(rare::read_acl(words)?);
                 mode
             }
             _ if words.accept("stat") => {
@@ -177,6 +177,9 @@ fn read_create(words: &mut Words) -> Parsed<Create> {
             _ => break,
         };
     }
+    if acl.is_empty() {
+        acl = Acl::open().to_vec();
+    }
     Ok(Create {
         path,
         data,
@@ -190,9 +193,10 @@ fn print_create(create: &Create) -> Result<String, String> {
     let acl = if create.acl == [Acl::world(Perms::ALL)] {
         String::new()
     } else {
-        let perms =
-            rare::print_acl(&create.acl).ok_or("scenarios cannot express one of the ACLs")?;
-        format!(" acl {perms}")
+        let entries = create.acl.chunks(1).map(rare::print_acl);
+        let entries = Option::<Vec<_>>::from_iter(entries).filter(|it| !it.is_empty());
+        let entries = entries.ok_or("scenarios cannot express one of the ACLs")?;
+        format!(" acl {}", entries.join(" acl "))
     };
     let mode = match create.mode {
         CreateMode::Persistent => String::new(),

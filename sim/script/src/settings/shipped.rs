@@ -1,4 +1,4 @@
-//! The settings that a scenario starts from if it has the statement `shipped mechanisms`. A test in
+//! The settings that a scenario starts from if it has the shipped mechanisms. A test in
 //! `sim-engine` compares them with the library's defaults.
 
 use super::{Rollout, Settings, Throttles};

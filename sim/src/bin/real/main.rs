@@ -14,7 +14,8 @@ use self::runner::Runner;
 use clap::Parser;
 use serde_json::json;
 use sim::real::{Evidence, Finding, Plan, Target, check};
-use sim::{Options, Profile, Scenario, Verdict};
+use sim::{Mechanisms, Options, Profile, Scenario, Verdict};
+use sim_script::scenario::escape_controls;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -38,6 +39,9 @@ struct Arguments {
     /// Stretch every time by this factor.
     #[arg(long, default_value_t = 1)]
     slower: u64,
+    /// Play a scenario without checking its expected lines.
+    #[arg(long = "skip-expect")]
+    skips_expected_lines: bool,
     /// Print the result as JSON.
     #[arg(long = "json")]
     is_json: bool,
@@ -71,15 +75,9 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    if scenario
-        .as_ref()
-        .is_some_and(|it| !it.expected_lines.is_empty())
-    {
-        let name = arguments.file().display();
-        eprintln!(
-            "warning: {name}: expected lines are not checked on real servers, only stated replies \
-             and the rules"
-        );
+    let name = arguments.file().display();
+    for warning in scenario.iter().flat_map(warnings) {
+        eprintln!("warning: {name}: {warning}");
     }
     match run(&arguments, scenario.as_ref()) {
         Ok(verdict) => exit(verdict),
@@ -92,10 +90,31 @@ fn main() -> ExitCode {
 
 /// `None` if the arguments name a seed, or saved evidence.
 fn scenario(arguments: &Arguments) -> Result<Option<Scenario>, String> {
-    let is_scenario = arguments.launcher.is_some() && arguments.seed.is_none();
-    is_scenario
-        .then(|| sim::read_scenario(arguments.file()))
-        .transpose()
+    if arguments.launcher.is_none() || arguments.seed.is_some() {
+        return Ok(None);
+    }
+    let scenario = sim::read_scenario(arguments.file())?;
+    match scenario.expected_lines.first() {
+        Some(line) if !arguments.skips_expected_lines => Err(escape_controls(&format!(
+            "{}: line {}: `{line}` cannot be checked on real servers; state a reply after `->` \
+             instead, or pass `--skip-expect` and read the output",
+            arguments.file().display(),
+            line.number
+        ))),
+        _ => Ok(Some(scenario)),
+    }
+}
+
+/// What real servers leave out of the scenario.
+fn warnings(scenario: &Scenario) -> impl Iterator<Item = &'static str> {
+    let skipped = (!scenario.expected_lines.is_empty()).then_some(
+        "expected lines are not checked on real servers, only stated replies and the rules",
+    );
+    let recorded = (scenario.mechanisms == Mechanisms::AsRecorded).then_some(
+        "the simulator runs this file without the shipped mechanisms, because it has a `seed` \
+         line, but real servers always have them",
+    );
+    skipped.into_iter().chain(recorded)
 }
 
 fn run(arguments: &Arguments, scenario: Option<&Scenario>) -> Result<Verdict, String> {

@@ -143,6 +143,8 @@ impl Runner {
                 if request.reply.is_none() {
                     self.log(&format!("c{} {} -> no reply", index + 1, request.text));
                 }
+                let failed_set_up = request.failed_set_up(index, &self.plan.expected_lines);
+                self.complaints.extend(failed_set_up);
                 self.complaints.extend(request.complaint(self.plan.ends));
             }
         }

@@ -60,12 +60,18 @@ fn load(options: &Options) -> Result<Option<Trace>, String> {
         let failed = |error: String| format!("cannot read {}: {error}", file.display());
         let bytes = fs::read(file).map_err(|error| failed(error.to_string()))?;
         let trace = Trace::from_bytes(&bytes).map_err(|error| failed(error.to_string()))?;
+        if trace.header.is_bare() {
+            eprintln!("Note: this is a {}.", trace.header.title());
+        }
         return Ok(Some(trace));
     }
     let mutant = options.mutant.as_deref().unwrap_or_default();
     let trace = match &options.scenario {
         Some(file) => {
             let mut scenario = sim::read_scenario(file)?;
+            if let Some(note) = scenario.mechanisms.note() {
+                eprintln!("Note: {note}.");
+            }
             sim::activate(mutant);
             if let (_, Some(delay)) = sim::run_with_delay(&mut scenario) {
                 eprintln!("{delay}");

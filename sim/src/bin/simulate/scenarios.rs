@@ -86,7 +86,8 @@ fn run_and_print(scenario: &mut Scenario, play: &Play<'_>) -> Result<Verdict, St
         last.clone_from(&command);
     }
     if play.is_json {
-        println!("{}", as_json(&name, &outcome, delay, cpu_ms() - before));
+        let cpu_ms = cpu_ms() - before;
+        println!("{}", as_json(&name, scenario, &outcome, delay, cpu_ms));
     } else {
         print_transcript(&name, scenario, &outcome, delay);
     }
@@ -125,11 +126,8 @@ fn print_transcript(name: &str, scenario: &Scenario, outcome: &Outcome, delay: O
     if let Some(delay) = delay {
         println!("{delay}");
     }
-    if !scenario.has_shipped_mechanisms {
-        println!(
-            "Note: this file has no `shipped mechanisms` statement, so a real server may answer \
-             differently. Adding the statement changes the run."
-        );
+    if let Some(note) = scenario.mechanisms.note() {
+        println!("Note: {note}.");
     }
     if outcome.missing.is_some() {
         println!("The whole transcript:");
@@ -165,7 +163,13 @@ fn fold_failed_attempts(transcript: &[String]) -> Vec<(&str, usize)> {
 }
 
 /// The object of a seed's run, with the scenario's own results.
-fn as_json(name: &str, outcome: &Outcome, delay: Option<Delay>, cpu_ms: f64) -> String {
+fn as_json(
+    name: &str,
+    scenario: &Scenario,
+    outcome: &Outcome,
+    delay: Option<Delay>,
+    cpu_ms: f64,
+) -> String {
     let skipped = outcome.skipped.iter().map(|it| {
         let line = &it.line;
         json!({"line": line.number, "text": line.text, "why": it.why, "is_optional": line.is_optional})
@@ -173,6 +177,7 @@ fn as_json(name: &str, outcome: &Outcome, delay: Option<Delay>, cpu_ms: f64) -> 
     let more = json!({
         "scenario": name,
         "failure": outcome.surprise,
+        "note": scenario.mechanisms.note(),
         "delay": delay,
         "skipped": Vec::from_iter(skipped),
         "transcript": outcome.transcript,

@@ -1,4 +1,5 @@
-//! `simulate shipped`: runs scenarios as if each had the statement `shipped mechanisms`.
+//! `simulate shipped`: runs scenarios with the shipped mechanisms, also those that are written or
+//! recorded without them.
 
 use crate::reports::in_parallel;
 use crate::run::cores;
@@ -74,7 +75,8 @@ pub(crate) fn run(options: &Options) -> ExitCode {
     );
     if !failures.is_empty() {
         println!(
-            "To examine a failure, add `shipped mechanisms` to the file, and run it with `--scenario`."
+            "To examine a failure, add `shipped mechanisms` to the file, delete any `bare mechanisms`, \
+             and run it with `--scenario`."
         );
     }
     exit(failures.first().copied().unwrap_or(Verdict::Pass))

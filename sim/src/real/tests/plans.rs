@@ -136,6 +136,8 @@ fn what_real_servers_cannot_do_is_named_line_by_line() {
     for (line, word) in [
         ("at 1s: suggest s1 s2", "suggest s1 s2"),
         ("knob chunk_bytes = 1", "knob chunk_bytes = 1"),
+        ("bare mechanisms", "bare mechanisms"),
+        ("expect void", "expect void"),
         ("expect safety \"S22 survival: none\"", "expect"),
         (&format!("at 1s: do {{\"die\":{death}}}"), "crash s1 disk"),
         (

@@ -9,6 +9,9 @@ impl Trace {
     pub fn text(&self) -> String {
         let cone = self.violation_cone();
         let mut text = String::new();
+        if self.header.is_bare() {
+            text = format!("A {}\n", self.header.title());
+        }
         for (id, _) in self.numbered() {
             let mark = if cone.contains(&id) { '*' } else { ' ' };
             writeln!(text, "{mark}{}", self.line(id)).expect("writing to a string cannot fail");

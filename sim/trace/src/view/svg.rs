@@ -67,11 +67,14 @@ fn lanes(trace: &Trace, rows: &[EventId]) -> BTreeMap<LaneId, usize> {
 impl<'c> Diagram<'c> {
     fn new(trace: &'c Trace, events: &[EventId], omitted: usize) -> Self {
         let header = &trace.header;
-        let title = match &header.rule {
+        let mut title = match &header.rule {
             Some(rule) if omitted > 0 => format!("{rule} ({omitted} earlier events are omitted)"),
             Some(rule) => rule.clone(),
             None => header.title(),
         };
+        if header.is_bare() && header.rule.is_some() {
+            title = format!("{}: {title}", header.title());
+        }
         let title = wrap(&title, (PAGE_WIDTH - 2 * MARGIN) / TITLE_CHAR_WIDTH);
         let lanes = lanes(trace, events);
         let top = 52 + LINE_HEIGHT * title.len();

@@ -307,7 +307,8 @@ function begin() {
   const head = run.header;
   $("verdict").textContent = head.verdict;
   $("verdict").classList.toggle("pass", head.verdict === "pass");
-  const title = head.profile ? `seed ${head.seed} · profile ${head.profile}` : "scenario";
+  const bare = head.drawn.match(/ without the shipped mechanisms$/) || "";
+  const title = head.profile ? `seed ${head.seed} · profile ${head.profile}` : `scenario${bare}`;
   $("run").textContent = `${title}${head.commit ? ` · commit ${head.commit}` : ""} · ${clock(time[N - 1] || 0)} s simulated`;
   $("rule").textContent = head.rule || "Nothing was broken";
   $("seen").textContent = head.seen;
