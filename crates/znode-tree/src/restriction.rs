@@ -67,6 +67,8 @@ pub enum Restriction {
     RecursiveDelete,
     /// The parent of a sequential node has used all of its sequence numbers.
     SequenceExhausted,
+    /// The client lacks ADMIN on the target of a quota.
+    QuotaAdmin,
 }
 
 impl Restriction {
@@ -140,6 +142,10 @@ impl fmt::Display for Restriction {
             Restriction::QuotaRate => f.write_str(
                 "a new quota counts its subtree, and the limit on znodes visited per second is \
                  reached; retry in a second",
+            ),
+            Restriction::QuotaAdmin => f.write_str(
+                "a write to a quota needs ADMIN on its target, or on the nearest existing ancestor; \
+                 authenticate as a user with that permission, or as the super user",
             ),
             Restriction::SequenceExhausted => write!(
                 f,

@@ -14,6 +14,7 @@ mod memory;
 mod model;
 mod multi;
 mod pages;
+mod quota_rights;
 mod quotas;
 mod reports;
 mod restoration;

@@ -144,6 +144,7 @@ impl Preparation<'_> {
             if node.children > 0 {
                 self.check_permission(&node.acl, Perms::DELETE)?;
             }
+            self.authorize_quota_change(path)?;
         }
         for path in &paths {
             let (parent_path, parent, node) = self.with_parent(path);

@@ -100,7 +100,7 @@ impl Leader {
                 if let Some(&quota) = self.setup.quotas.keys().nth(index) {
                     let op = set(&quota_node(quota, "limits"), &limits_text(limits), -1);
                     self.quotas.insert(quota, limits);
-                    self.write(OPERATOR, &[], &op, None);
+                    self.write(OPERATOR, &superuser(), &op, None);
                 }
             }
             Action::StepDown => self.step_down(),

@@ -101,6 +101,13 @@ impl Overlay<'_> {
         node.allows(perm, self.writer.caller).map(|()| node)
     }
 
+    /// Checks that the writer has ADMIN on a quota's target, or on its nearest existing ancestor.
+    fn administers(&self, target: Option<&str>) -> Result<(), i32> {
+        let mut paths = std::iter::successors(target, |path| Some(split(path)?.0));
+        let nearest = paths.find_map(|path| self.get(path));
+        nearest.map_or(Ok(()), |node| node.allows(perms::ADMIN, self.writer.caller))
+    }
+
     /// The descendants of `root`, parents first.
     fn descendants(&self, root: &str) -> BTreeMap<&str, &Node> {
         let prefix = format!("{root}/");
@@ -193,6 +200,10 @@ impl Overlay<'_> {
         if is_marker && !self.writer.caller.has_scheme("super") {
             return Err(code::NO_AUTH);
         }
+        self.administers(quota::target(parent))?;
+        let is_open = matches!(flags, 0 | 2)
+            && (acl.entries().iter()).any(|(bits, id)| *bits == perms::ALL && id.scheme == "world");
+        self.administers(quota::target(&path).or(quota::mirrored(&path).filter(|_| !is_open)))?;
         match self.get(&path) {
             Some(_) if *may_exist => {
                 return Ok((Change::Check, Answer::Created { path, stat: None }));
@@ -220,6 +231,7 @@ impl Overlay<'_> {
 
     fn set_data(&mut self, path: &str, data: Option<&Rc<[u8]>>, version: i32) -> Outcome {
         let node = self.permitted(perms::WRITE, valid(path)?)?;
+        self.administers(quota::target(path))?;
         self.check_size(data)?;
         let growth = quota::length(data) - quota::length(node.data.as_ref());
         self.check_quota(path, [0, growth])?;
@@ -242,6 +254,7 @@ impl Overlay<'_> {
         let parent = parent_of(path)?;
         let parent_node = self.permitted(perms::DELETE, parent)?;
         let node = self.get(path).ok_or(code::NO_NODE)?;
+        self.administers(quota::target(path))?;
         check_version(version, node.version)?;
         if node.children != 0 {
             return Err(code::NOT_EMPTY);
@@ -258,6 +271,7 @@ impl Overlay<'_> {
         valid(path)?;
         let acl = acl.stored(self.writer.caller)?;
         let node = self.permitted(perms::ADMIN, path)?;
+        self.administers(quota::target(path).or(quota::mirrored(path)))?;
         check_version(version, node.aversion)?;
         let version = next_version(node.aversion);
         let node = node.with_acl(acl.clone(), version);

@@ -1,6 +1,6 @@
 //! Quotas, written from `client-protocol.md` §6.9. The workloads never nest them.
 
-use super::{Model, Node, code};
+use super::{Model, Node, code, split};
 use std::rc::Rc;
 
 /// The parent of the nodes that define quotas.
@@ -25,6 +25,17 @@ pub struct Excess {
 /// The subtree whose limits the node at `path` holds.
 pub fn quota_of(path: &str) -> Option<&str> {
     path.strip_prefix(QUOTAS)?.strip_suffix("/zookeeper_limits")
+}
+
+/// The path that a node below [`QUOTAS`] stands for.
+pub(super) fn mirrored(path: &str) -> Option<&str> {
+    path.strip_prefix(QUOTAS).filter(|it| it.starts_with('/'))
+}
+
+/// The subtree whose limits or usage the node at `path` holds.
+pub(super) fn target(path: &str) -> Option<&str> {
+    let (root, name) = split(mirrored(path)?)?;
+    matches!(name, "zookeeper_limits" | "zookeeper_stats").then_some(root)
 }
 
 /// The value of a field such as `count=`. A negative one sets no limit.

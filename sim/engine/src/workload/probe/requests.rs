@@ -304,6 +304,10 @@ impl<'r> Requests<'r> {
             }
             2 => Message::of_parts(Op::Multi as i32, [&limits, &stats, &parent].map(delete)),
             3 => request(Op::SetData).text(&limits).text(&text).int(-1),
+            4 => {
+                let path = self.rng.pick(&[&parent, &limits, &stats]);
+                request(Op::SetAcl).text(path).acl(&open_acl()).int(-1)
+            }
             _ => request(Op::GetData).text(&stats).flag(false),
         }
     }

@@ -33,6 +33,7 @@ pub(super) fn script(seed: u64, profile: &Profile, servers: usize) -> Script {
         names_used: 0,
         sent_sasl: false,
         has_expired: false,
+        has_own_acls: false,
         in_multi: false,
         in_pipeline: false,
         steps: Vec::new(),
@@ -62,6 +63,8 @@ struct Generator {
     sent_sasl: bool,
     /// Whether a session was silent until it expired, which takes seconds.
     has_expired: bool,
+    /// Whether a request had an ACL other than the open one.
+    has_own_acls: bool,
     /// Whether the operations of a multi are being generated.
     in_multi: bool,
     /// Whether pipelined requests are being generated. They must not close the connection, or

@@ -82,6 +82,8 @@ impl Generator {
             78..83 if self.exclusive => Field::text("/"),
             78..83 => Field::path(""),
             83..90 => Field::path(&self.fresh_path()),
+            // Only Vivarium asks for ADMIN on a quota's target.
+            90..93 if self.has_own_acls => Field::path(&self.known_path()),
             90..93 => self.quota_path(),
             _ => self.strange_path(),
         }
@@ -216,6 +218,7 @@ impl Generator {
                 _ => vec![Field::Int(9), Field::Int(31)],
             };
         }
+        self.has_own_acls = true;
         let count = 1 + self.below(3);
         let mut fields = vec![Field::Int(i32::try_from(count).expect("it is small"))];
         for _ in 0..count {
