@@ -19,6 +19,13 @@ pub struct Metric {
     pub value: MetricValue,
 }
 
+impl Metric {
+    /// Whether its keys are the names of top-level znodes.
+    pub fn names_znodes(&self) -> bool {
+        self.name.ends_with("_per_namespace")
+    }
+}
+
 /// The value and the kind of a [`Metric`].
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]

@@ -28,6 +28,8 @@ pub struct Server<'s> {
     pub has_observer_masters: bool,
     /// Which clients are served.
     pub mode: Mode,
+    /// Whether the reader may list the root, and so may see the names of top-level znodes.
+    pub may_list_root: bool,
     /// The lines that `srvr` adds during and after a live migration.
     pub migration: Option<String>,
     /// Whether the leader is a server of the ensemble that is being migrated.

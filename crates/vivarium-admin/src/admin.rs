@@ -123,6 +123,13 @@ impl Handler for Admin {
     }
 
     async fn answer(&self, request: &Request, body: &mut Body) -> Response {
+        // The console has its own rule for the `Host` header, which holds on every address.
+        if let Some(response) = console::serve(self, request, body).await {
+            return response;
+        }
+        if let Some(name) = console::command(request) {
+            return commands::run(self, name, request, body).await;
+        }
         if self.is_local && !origin::is_safe_host_header(request.header("host")) {
             return Response::text(
                 403,
@@ -133,9 +140,6 @@ impl Handler for Admin {
             "/livez" => return probes::live(&self.server).await,
             "/readyz" => return probes::ready(&self.server).await,
             _ => {}
-        }
-        if let Some(response) = console::serve(self, request, body).await {
-            return response;
         }
         let command = request.path.strip_prefix(&self.command_url);
         match command {

@@ -78,8 +78,15 @@ impl HttpPorts {
     pub fn open(self, log: Log) -> ServerHandle {
         let server = ServerHandle::new();
         for port in self.metrics {
-            let certificates = self.certificates.clone();
-            tokio::spawn(metrics::serve(port, server.clone(), certificates, log));
+            let (server, certificates) = (server.clone(), self.certificates.clone());
+            let requires_tls = self.process.requires_client_tls;
+            tokio::spawn(metrics::serve(
+                port,
+                server,
+                certificates,
+                requires_tls,
+                log,
+            ));
         }
         if let Some(port) = self.admin {
             tokio::spawn(admin::serve(port, self.process, server.clone(), log));

@@ -17,6 +17,7 @@ pub(crate) async fn serve(
     at: MetricsPort,
     server: ServerHandle,
     certificates: Certificates,
+    requires_client_tls: bool,
     log: Log,
 ) {
     let port = Port {
@@ -30,6 +31,7 @@ pub(crate) async fn serve(
     let metrics = Metrics {
         server,
         certificates,
+        requires_client_tls,
         with_process: at.with_process,
     };
     port.open(metrics, log).await;
@@ -38,6 +40,8 @@ pub(crate) async fn serve(
 struct Metrics {
     server: ServerHandle,
     certificates: Certificates,
+    /// Whether the client port accepts only TLS, so that a scraper may be unable to list znodes.
+    requires_client_tls: bool,
     with_process: bool,
 }
 
@@ -49,7 +53,8 @@ impl Metrics {
             let takes_writes = replica.is_serving() && !replica.is_read_only();
             (metrics, durations, takes_writes)
         };
-        let (metrics, durations, takes_writes) = self.server.query_briefly(query).await?;
+        let (mut metrics, durations, takes_writes) = self.server.query_briefly(query).await?;
+        metrics.retain(|it| !(self.requires_client_tls && it.names_znodes()));
         let names = request.query.iter().filter(|(key, _)| key == "name[]");
         let names: Vec<&str> = names.map(|(_, name)| name.as_str()).collect();
         let format = Format::wanted(request.header("accept").unwrap_or_default());

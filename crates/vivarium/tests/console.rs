@@ -319,3 +319,39 @@ async fn anonymous_users_see_no_protected_name_and_no_digest() {
     assert_eq!([shows_digest(""), shows_digest(SUPER)], [false, true]);
     server.stop();
 }
+
+#[test]
+fn under_a_dns_name_the_console_asks_to_sign_in() {
+    let home = TestDir::new();
+    let (mut server, port) = start_server(&home);
+    let ask = |path: &str, headers: &str| {
+        let head = format!("GET {path} HTTP/1.1\r\nHost: zk.example:{port}\r\nConnection: close");
+        let answer = send_raw(&port, format!("{head}\r\n{headers}\r\n").as_bytes());
+        let status: u16 = answer.split(' ').nth(1).unwrap().parse().unwrap();
+        (status, answer)
+    };
+    let (status, page) = ask("/", "");
+    assert!(
+        status == 200 && page.contains("data-commands=\"/console/commands\""),
+        "{page}"
+    );
+    assert_eq!(ask("/console/script.js", "").0, 200);
+    let routes = "status ensemble top children list stat node \
+                  commands/connections commands/dump commands/monitor commands/watches";
+    for route in routes.split(' ') {
+        let path = format!("/console/{route}?path=/");
+        let (status, answer) = ask(&path, "");
+        assert!(
+            status == 401 && answer.contains("sign in"),
+            "{route}: {answer}"
+        );
+        let wrong = "Authorization: digest super:wrong\r\n";
+        assert_eq!(ask(&path, wrong).0, 403, "{route}");
+        assert_eq!(ask(&path, SUPER).0, 200, "{route}");
+    }
+    // A port on loopback serves nothing else under a DNS name.
+    for path in ["/readyz", "/commands/dump", "/console/commands/snapshot"] {
+        assert_eq!(ask(path, SUPER).0, 403, "{path}");
+    }
+    server.stop();
+}

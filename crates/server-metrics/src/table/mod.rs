@@ -39,5 +39,6 @@ pub(crate) fn metrics(report: &Report, server: &Server<'_>) -> Vec<Metric> {
     rows.extend(counters::counters(report, server));
     rows.extend(timings::summaries(report, server));
     rows.extend(pipeline::stages(report, server));
+    rows.retain(|row| server.may_list_root || !row.names_znodes());
     rows
 }

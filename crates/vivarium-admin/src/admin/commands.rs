@@ -130,8 +130,9 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
         "monitor" => call
             .query_paths(|replica, is_shown| {
                 // A namespace is a child of the root.
-                let (mut metrics, may_list) = (replica.metrics(), is_shown("/namespace"));
-                metrics.retain(|it| may_list || !it.name.ends_with("_per_namespace"));
+                let (mut metrics, may_list) =
+                    (replica.unfiltered_metrics(), is_shown("/namespace"));
+                metrics.retain(|it| may_list || !it.names_znodes());
                 metrics
             })
             .await

@@ -1,4 +1,4 @@
-//! Checks for ports that only this machine may use.
+//! Checks of the address under which a request came.
 //!
 //! They prevent DNS rebinding: a web page can point its own host name at this machine, and a
 //! browser would then let it read the responses. The `Host` header still has the page's host name.

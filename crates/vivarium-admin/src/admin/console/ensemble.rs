@@ -14,7 +14,11 @@ pub(super) async fn status(admin: &Admin) -> Outcome<Response> {
     let view = admin.server.ensemble().await?;
     let mut status = serde_json::json!(view);
     status["availability"] = serde_json::json!(admin.server.availability().await?);
-    if let Some(shortage) = admin.server.memory_shortage().await? {
+    if let Some(mut shortage) = admin.server.memory_shortage().await? {
+        // The visitor may have no certificate with which to list znodes.
+        shortage
+            .largest_subtree
+            .take_if(|_| admin.process.requires_client_tls);
         status["memory_warning"] = shortage.to_string().into();
     }
     Ok(json(serde_json::to_string(&status)))

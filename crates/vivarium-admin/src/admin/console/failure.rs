@@ -34,6 +34,14 @@ impl Failure {
         }
     }
 
+    /// A request without credentials. Its code makes the page offer to sign in.
+    pub(super) fn signed_out(message: &str) -> Failure {
+        Failure {
+            code: Some(ErrorCode::NoAuth),
+            ..Failure::new(401, message)
+        }
+    }
+
     pub(super) fn is(&self, code: ErrorCode) -> bool {
         self.code == Some(code)
     }

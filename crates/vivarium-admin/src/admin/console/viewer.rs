@@ -94,6 +94,15 @@ impl Viewer {
     }
 }
 
+/// Refuses everybody but the super user, for a request under a DNS name.
+pub(super) async fn require_sign_in(admin: &Admin, request: &Request) -> Outcome<()> {
+    if request.header("authorization").is_none() {
+        let why = "sign in to use the console under a DNS name, or open it by its IP address";
+        return Err(Failure::signed_out(why));
+    }
+    credentials(admin, request).await.map(drop)
+}
+
 /// The super user's name and credentials from the request; a failure for everybody else.
 pub(super) async fn credentials<'r>(
     admin: &Admin,

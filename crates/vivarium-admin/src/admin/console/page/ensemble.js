@@ -1,6 +1,6 @@
 // The state of the ensemble, and its recent history.
 
-import { asRequestError, get } from './api.js';
+import { NO_AUTH, asRequestError, get } from './api.js';
 import { plural } from './format.js';
 
 /**
@@ -46,6 +46,8 @@ export const state = {
   ensemble: null,
   /** Why `ensemble` is out of date. */
   error: '',
+  /** Whether the server shows nothing until the user signs in. */
+  isLocked: false,
   /** The members at each second of Unix time, oldest first. @type {Map<number, Member[]>} */
   history: new Map(),
 };
@@ -57,10 +59,13 @@ export async function refreshEnsemble() {
     const now = Math.floor(Date.now() / 1000);
     state.ensemble = ensemble;
     state.error = '';
+    state.isLocked = false;
     state.history.set(now, ensemble.members);
     for (const second of state.history.keys()) if (second < now - HISTORY_SECONDS) state.history.delete(second);
   } catch (error) {
-    state.error = asRequestError(error).message;
+    const { message, code } = asRequestError(error);
+    state.error = message;
+    state.isLocked = code === NO_AUTH;
   }
 }
 
@@ -78,7 +83,8 @@ export const currentStatus = ({ role, status }) => (role === 'unknown' ? null : 
 
 /** @returns {{ tone: Tone, label: string, detail: string }} */
 export function health() {
-  const { ensemble, error } = state;
+  const { ensemble, error, isLocked } = state;
+  if (isLocked) return { tone: 'warn', label: 'Signed out', detail: error };
   if (error || !ensemble) return { tone: 'bad', label: 'Disconnected', detail: 'These are the last known figures.' };
   const { leader, server, members, availability } = ensemble;
   const reason = availability?.reason ? [`Server ${server}: ${availability.reason.message}.`] : [];

@@ -1,6 +1,6 @@
 // The console's entry point: shows the view that the URL names, and keeps it up to date.
 
-import { toggleAccount } from './account.js';
+import { signInButton, toggleAccount } from './account.js';
 import { byId, h, render } from './dom.js';
 import { health, refreshEnsemble, state } from './ensemble.js';
 import * as load from './load.js';
@@ -38,7 +38,8 @@ async function showEnsemble() {
   await refreshEnsemble();
   const { label, tone } = health();
   render(byId('health'), badge(label, tone));
-  render(byId('offline'), state.error && h('p', { class: 'notice bad' }, state.error));
+  const { error, isLocked } = state;
+  render(byId('offline'), error && h('p', { class: `notice ${isLocked ? 'info' : 'bad'}` }, error, isLocked && signInButton()));
   if (!byId('overview').hidden) overview.draw();
 }
 
