@@ -2,7 +2,7 @@
 
 use crate::ports::Accepts;
 use std::net::SocketAddr;
-use tls::{Acceptor, Connector, Stores, TlsError, TlsOptions};
+use tls::{Acceptor, ClientAuth, Connector, Stores, TlsError, TlsOptions};
 
 /// What is encrypted. By default nothing is.
 #[derive(Debug, Default)]
@@ -71,7 +71,10 @@ impl PeerEncryption {
     ///
     /// # Errors
     /// If a store cannot be used.
-    pub fn new(options: TlsOptions) -> Result<PeerEncryption, TlsError> {
+    pub fn new(mut options: TlsOptions) -> Result<PeerEncryption, TlsError> {
+        // Anybody who owns a domain has a certificate for the host from which they connect, and
+        // could then claim a member's ID.
+        options.admits_new_peers &= !trusts_system(&options);
         let acceptor = Acceptor::for_peers(&options)?;
         let connector = Connector::for_peers(&options)?;
         Ok(PeerEncryption {
@@ -92,6 +95,17 @@ impl PeerEncryption {
     /// hosts.
     pub fn verifies_hosts(&self, members: &[String]) -> bool {
         self.acceptor.checks_peer_hosts(members)
+    }
+
+    /// Whether TLS is meant to keep other servers out, but a certificate of a public CA for an
+    /// unrelated host would pass, in either direction. A server refuses to start then.
+    #[doc(hidden)]
+    pub fn trusts_any_host(&self) -> bool {
+        let options = self.acceptor.options();
+        let checks_incoming = options.check_peer_host || options.client_auth == ClientAuth::None;
+        (self.dials || self.accepts == Accepts::Tls)
+            && trusts_system(options)
+            && !(options.check_server_name && checks_incoming)
     }
 
     /// Without reconfiguration, no unlisted server has a reason to connect.
@@ -115,4 +129,8 @@ impl PeerEncryption {
         let reload = |_: &TlsOptions| self.acceptor.reload().and(self.connector.reload());
         self.stores.changed(reload)
     }
+}
+
+fn trusts_system(options: &TlsOptions) -> bool {
+    options.trust_store.is_none() && options.trusts_system
 }

@@ -108,10 +108,18 @@ impl ServerSettings {
     /// that every server has.
     ///
     /// # Errors
-    /// If the settings fail [`Settings::check`], or the data cannot be recovered, is behind
-    /// Apache's, or is in use by another server.
+    /// If the settings fail [`Settings::check`] or trust the system's CAs for any peer's host, or if
+    /// the data cannot be recovered, is behind Apache's, or is in use by another server.
     pub fn recover(&mut self) -> Result<Recovered, SpawnError> {
         self.derive();
+        #[cfg(feature = "tls")]
+        if let (Some(peers), Some(_)) = (&self.encryption.peers, self.peer_listen)
+            && peers.trusts_any_host()
+        {
+            let why = "TLS between servers would trust every CA of the system for any host; name the authority \
+                       of your servers in `TlsOptions::trust_store`, or set `check_server_name` and `check_peer_host`";
+            return Err(io::Error::other(why).into());
+        }
         for (port, accepts) in mem::take(&mut self.unreported_ports) {
             self.report(&ServerEvent::Port(port, accepts));
         }

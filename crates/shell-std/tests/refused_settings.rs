@@ -186,8 +186,17 @@ fn tls_settings_decide_the_warnings_the_x509_scheme_and_who_may_join() {
     type Change = fn(&mut TlsOptions, &mut TlsOptions, &mut Settings);
     // The change to the options for clients and for peers; then the warnings, whether `x509` is
     // offered, and whether unlisted servers are admitted.
-    let rows: [(Change, &[TlsWarning], bool, bool); 9] = [
+    let rows: [(Change, &[TlsWarning], bool, bool); 10] = [
         (|_, _, _| {}, &[], true, false),
+        (
+            |_, peers, server| {
+                peers.trust_store = None;
+                server.config.reconfig = ReconfigRules::Checked { voters_min: 2 };
+            },
+            &[SystemAdmitsPeers],
+            true,
+            false,
+        ),
         (
             |clients, _, _| clients.trust_store = None,
             &[NoClientTrusted],
@@ -265,6 +274,21 @@ fn tls_settings_decide_the_warnings_the_x509_scheme_and_who_may_join() {
         );
         assert_eq!(settings.replica.certificates.offered, has_x509, "row {row}");
         assert_eq!(peers.options().admits_new_peers, admits_new, "row {row}");
+    }
+}
+
+#[test]
+fn the_systems_authorities_are_not_trusted_for_any_host() {
+    for checks in [(false, true), (true, false), (false, false)] {
+        let home = tempfile::tempdir().unwrap();
+        let mut settings = member(home.path());
+        let mut peers = stores("server.jks", "trust.jks");
+        peers.trust_store = None;
+        (peers.check_server_name, peers.check_peer_host) = checks;
+        settings.encryption.peers = Some(PeerEncryption::new(peers).unwrap());
+        let error = settings.recover().err().unwrap().to_string();
+        let cures = ["trust_store", "check_server_name"];
+        assert!(cures.iter().all(|cure| error.contains(cure)), "{error}");
     }
 }
 

@@ -217,18 +217,22 @@ impl Acceptor {
     pub fn checks_peer_hosts(&self, members: &[String]) -> bool {
         let LoadedStores {
             options,
-            local_certs,
             policy,
             trust,
             ..
         } = &*self.loaded;
-        let names_a_member =
-            |local_certs: &LocalCerts| members.iter().any(|host| local_certs.names(host));
         let is_required = options.check_server_name || options.check_client_address;
         policy.purpose == Purpose::QuorumPeer
             && policy.checks_host
             && trust.is_some()
-            && (is_required || local_certs.as_deref().is_some_and(names_a_member))
+            && (is_required || self.names_one_of(members))
+    }
+
+    /// Whether our own certificate names one of these hosts.
+    #[doc(hidden)]
+    pub fn names_one_of(&self, hosts: &[String]) -> bool {
+        let own = self.loaded.local_certs.as_deref();
+        own.is_some_and(|own| hosts.iter().any(|host| own.names(host)))
     }
 
     /// Checks that the other side's certificate belongs to its host, after the handshake of a

@@ -35,7 +35,8 @@ pub struct TlsOptions {
     /// `hostnameVerification`, is set to false.
     pub check_peer_host: bool,
     /// A server that dials need not be a member yet, if its certificate names the address that it
-    /// connects from. True by default, but a server clears it unless it allows reconfiguration.
+    /// connects from. True by default, but a server clears it unless it allows reconfiguration
+    /// and has a trust store.
     pub admits_new_peers: bool,
     /// An address also matches the name that reverse DNS gives for it (`allowReverseDnsLookup`). If
     /// it is not set, this holds between servers only. If it is false, the names in a certificate

@@ -16,7 +16,11 @@ use std::path::Path;
 use vivarium_log::{Level, Log};
 
 /// The fields that may differ, and why.
-const ALLOWED: [(&str, &str); 5] = [
+const ALLOWED: [(&str, &str); 6] = [
+    (
+        "client_address",
+        "the binary listens on all addresses, as Apache does; the library on loopback",
+    ),
     (
         "replica.memory_limit",
         "only a program knows the server's share of its process",
@@ -153,6 +157,11 @@ fn the_binary_and_the_libraries_differ_only_for_a_reason() {
         let home = tempfile::tempdir().unwrap();
         let binary = fields(of_the_binary(setup, home.path()));
         let libraries = fields(of_the_libraries(setup, home.path()));
+        assert_eq!(binary["client_address"], "client_address: [::]:2181,");
+        assert_eq!(
+            libraries["client_address"],
+            "client_address: 127.0.0.1:2181,"
+        );
         assert_eq!(binary["replica.config.tick"], "tick: 3s,");
         for field in binary.keys().chain(libraries.keys()) {
             let values = (binary.get(field), libraries.get(field));

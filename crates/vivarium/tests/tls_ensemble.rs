@@ -1,7 +1,7 @@
 //! Three servers that change to TLS among themselves, and then to certificates of another
 //! authority, while a client keeps its session.
 
-use crate::support::{Process, TestDir, free_ports, run, shell};
+use crate::support::{Process, TestDir, expect_exit, free_ports, run, shell};
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -167,6 +167,51 @@ fn by_default_only_a_server_certificate_for_a_members_host_joins() {
     first.stop();
     let (mut restarted, _home) = start(1, &member);
     restarted.wait_for_log(warning);
+}
+
+#[test]
+fn without_a_trust_store_a_server_starts_only_if_it_checks_hosts() {
+    let home = TestDir::new();
+    home.write_myid(1);
+    let authority = Authority::open(home.path()).unwrap();
+    let [a, b, c, d] = free_ports::<4>();
+    for (host, more, starts) in [
+        ("other.example", "", false),
+        ("other.example", "portUnification=true", false),
+        ("127.0.0.1", "ssl.quorum.hostnameVerification=false", false),
+        (
+            "127.0.0.1",
+            "ssl.quorum.clientHostnameVerification=false",
+            false,
+        ),
+        ("127.0.0.1", "", true),
+        (
+            "other.example",
+            "ssl.quorum.hostnameVerification=true",
+            true,
+        ),
+    ] {
+        let config = home.config(&format!(
+            "dataDir=DATA\nclientPort=0\nclientPortAddress=127.0.0.1\ninitLimit=10\nsyncLimit=5\n\
+             server.1=127.0.0.1:{a}:{b}\nserver.2=127.0.0.1:{c}:{d}\nsslQuorum=true\n\
+             ssl.quorum.keyStore.location={}\n{more}\n",
+            authority.issue(&[host], 1).unwrap().display(),
+        ));
+        if starts {
+            let mut server = Process::start(&["serve", &config]);
+            server.wait_for_client_port();
+            server.stop();
+        } else {
+            let log = expect_exit(2, &["serve", &config]);
+            let error = log.lines().last().unwrap();
+            for cure in ["trustStore.location", "hostnameVerification=true"] {
+                assert!(
+                    error.contains(&format!("ssl.quorum.{cure}")),
+                    "{more}: {log}"
+                );
+            }
+        }
+    }
 }
 
 #[test]

@@ -46,6 +46,8 @@ pub struct PeerTls {
     pub dials: bool,
     /// What the quorum and election ports accept (`portUnification`).
     pub accepts: Accepts,
+    /// Whether host names are checked only because there is no trust store.
+    is_check_implied: bool,
 }
 
 /// TLS of a port that speaks HTTP.
@@ -163,18 +165,43 @@ impl EncryptionSettings {
     /// because host names cannot be verified. There is no warning if the operator disabled that
     /// check.
     pub fn trusts_any_peer(&self, loaded: &Encryption, server: &ServerConfig) -> Option<Warning> {
-        let hosts: Vec<String> = server
-            .servers
-            .iter()
-            .map(|line| line.host.clone())
-            .collect();
-        TlsWarning::for_hosts(loaded.peers.as_ref()?, &hosts).map(|_| {
+        TlsWarning::for_hosts(loaded.peers.as_ref()?, &hosts(server)).map(|_| {
             Warning::actionable(
                 "any server certificate from a CA in ssl.quorum.trustStore can join this ensemble, because this \
                  server's certificate names no host of a server.N line; use certificates for those hosts and set \
                  ssl.quorum.hostnameVerification=true, or set it to false if that CA signs for this ensemble alone",
             )
         })
+    }
+
+    /// Checks that the system's CAs are not trusted for any host.
+    ///
+    /// # Errors
+    /// If there is no trust store, and host names are not checked or cannot be.
+    pub fn check_peer_trust(
+        &self,
+        loaded: &Encryption,
+        server: &ServerConfig,
+    ) -> Result<(), ConfigError> {
+        let (Some(settings), Some(peers)) = (&self.peers, &loaded.peers) else {
+            return Ok(());
+        };
+        let why = if peers.trusts_any_host() {
+            "a check of host names is turned off"
+        } else if settings.is_check_implied && !peers.acceptor().names_one_of(&hosts(server)) {
+            "this server's certificate names no host of a server.N line"
+        } else {
+            return Ok(());
+        };
+        let incoming = match settings.options.check_peer_host {
+            true => "",
+            false => " and ssl.quorum.clientHostnameVerification=true",
+        };
+        Err(config_error(format!(
+            "sslQuorum=true would trust every CA of the system for any host, because there is no trust store and \
+             {why}; name the authority of your servers in ssl.quorum.trustStore.location, or use certificates for \
+             the members' hosts and set ssl.quorum.hostnameVerification=true{incoming}"
+        )))
     }
 
     /// Reads the certificates. `resolve` finds the address of `secureClientPort`.
@@ -213,6 +240,8 @@ impl EncryptionSettings {
             options,
             dials,
             accepts,
+            // This is for `check_peer_trust`.
+            is_check_implied: _,
         }) = peers
         {
             let mut loaded = PeerEncryption::new(options.clone())?;
@@ -222,6 +251,14 @@ impl EncryptionSettings {
         }
         Ok(encryption)
     }
+}
+
+fn hosts(server: &ServerConfig) -> Vec<String> {
+    server
+        .servers
+        .iter()
+        .map(|line| line.host.clone())
+        .collect()
 }
 
 fn client_tls(settings: &Settings, has_plain_port: bool) -> Result<Option<ClientTls>, ConfigError> {
@@ -260,13 +297,18 @@ fn peer_tls(settings: &Settings, own: Option<&ServerLine>) -> Result<Option<Peer
     }
     let mut options = options(settings, "ssl.quorum.")?;
     let asked = settings.get("ssl.quorum.hostnameVerification");
+    let mut is_check_implied = false;
     if asked.is_none_or(|(value, _)| value.is_empty()) {
         // As in Apache ZooKeeper, whose default mode leaves out this check between servers.
-        options.check_server_name = settings.is_on("fips-mode") == Some(false);
+        let is_default = settings.is_on("fips-mode") == Some(false);
+        // With the system's CAs, only its host tells a member from the owner of any other domain.
+        is_check_implied = !is_default && dials && options.trust_store.is_none();
+        options.check_server_name = is_default || is_check_implied;
     }
     Ok(Some(PeerTls {
         options,
         dials,
+        is_check_implied,
         accepts: if is_unified {
             Accepts::Both
         } else {

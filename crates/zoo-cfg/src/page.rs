@@ -42,7 +42,8 @@ Use the same file on every server, write each server's ID (0 or higher) to `myid
 
 const DEFINES: &str = "\
 Keys with an entry under Flag can also be set on the command line or in `SERVER_JVMFLAGS` or `JVMFLAGS`, for example
-`-Dzookeeper.snapCount=100000` or `-Djute.maxbuffer=4194304`. Settings in the file override flags. Like Apache's,
+`-Dzookeeper.snapCount=100000` or `-Djute.maxbuffer=4194304`. Settings in the file override flags. Keep passwords and digests in the file,
+because other users of the machine can read a command line. Like Apache's,
 `zkServer.sh` and the container image first source `zookeeper-env.sh` and `java.env` from the config directory.
 Run as root, they ignore such a file, with a warning, if another user can change it or a directory above it. That includes the
 package's `/etc/vivarium` and the image's `/conf`, so run them as the server's user.

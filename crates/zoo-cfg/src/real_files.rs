@@ -147,6 +147,14 @@ fn peer_tls_without_a_trust_store_is_a_warning() {
 }
 
 #[test]
+fn without_a_trust_store_the_host_of_a_dialled_server_is_checked() {
+    let (config, _) = load(ENCRYPTED, &[("/data/myid", "1")]);
+    let file = ENCRYPTED.replace("ssl.quorum.trustStore.location=/t.p12\n", "");
+    let peers = encryption(&file, &config).unwrap().peers.unwrap();
+    assert!(peers.options.check_server_name);
+}
+
+#[test]
 fn an_empty_name_is_no_super_user() {
     let key = "X509AuthenticationProvider.superUser";
     let (config, _) = load(ENCRYPTED, &[("/data/myid", "1")]);

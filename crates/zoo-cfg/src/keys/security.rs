@@ -288,7 +288,8 @@ pub(super) const TLS: Topic = Topic {
             Reads::Strictly,
             "mostly as for `ssl.*`",
             "The same settings for connections between servers. Without a trust store, the system CAs are \
-                 trusted. `ssl.quorum.hostnameVerification=true` checks hosts in both directions; if it is \
+                 trusted, and hosts [must be checked](security.md#key-and-trust-stores). \
+                 `ssl.quorum.hostnameVerification=true` checks hosts in both directions; if it is \
                  unset, a dialling server is checked when this server's own certificate names a member's host. \
                  `ssl.quorum.allowReverseDnsLookup` is true by default. With `false`, only the hosts of \
                  `server.N` lines are resolved, and a certificate must name such a host or its address.",
