@@ -55,12 +55,18 @@ fn login(options: &SessionOptions) -> Result<String, String> {
         return Ok(format!("{user}:{password}"));
     }
     match &options.credentials()?[..] {
-        [] => Ok(format!("{name}:")),
+        [] if options
+            .tls_options()?
+            .is_some_and(|tls| tls.key_store.is_some()) =>
+        {
+            Ok(format!("{name}:"))
+        }
+        [] => {
+            let password = options.ask_password(name)?.unwrap_or_default();
+            Ok(format!("{name}:{password}"))
+        }
         [auth] if auth.starts_with("digest:") => Ok(auth["digest:".len()..].to_owned()),
-        _ => Err(
-            "the admin port accepts only one credential, of the form digest:USER:PASSWORD"
-                .to_owned(),
-        ),
+        _ => Err("the admin port accepts only one credential, of the scheme digest".to_owned()),
     }
 }
 

@@ -15,7 +15,7 @@ const FROM_DIRECTORY: &str = "From a data directory";
 #[derive(Debug, Args)]
 // The admin port accepts only one credential, which is the super user's.
 #[command(
-    mut_arg("auth", |auth| auth.help("The super user's credentials, as digest:USER:PASSWORD [env: VIVARIUM_AUTH]")),
+    mut_arg("auth", |auth| auth.help("The super user's credentials; digest:USER asks for the password [env: VIVARIUM_AUTH]")),
     mut_arg("auth_file", |file| file.help("Read the value of --auth from FILE")),
     mut_arg("user", |user| user.default_value(SUPER_USER))
 )]

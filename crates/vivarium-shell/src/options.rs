@@ -1,5 +1,6 @@
 //! Credentials and TLS settings, from the command line and from the properties of the Java client.
 
+use crate::prompt::{self, Prompt};
 use crate::stderr::err;
 use crate::tls_flags::TlsFlags;
 use clap::{Args, ValueHint};
@@ -24,7 +25,7 @@ pub struct SessionOptions {
     /// Read credentials from FILE, one SCHEME:AUTH per line
     #[arg(long, global = true, help_heading = "Credentials", value_name = "FILE", value_hint = ValueHint::FilePath)]
     auth_file: Option<String>,
-    /// Authenticate as NAME, with --password-file
+    /// Authenticate as NAME; asks for the password unless --password-file has it
     #[arg(long, global = true, help_heading = "Credentials", value_name = "NAME")]
     pub user: Option<String>,
     /// Read the password for --user from FILE
@@ -39,23 +40,27 @@ pub struct SessionOptions {
     /// Read Java client properties, including TLS settings
     #[arg(long, global = true, help_heading = "TLS", value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub client_configuration: Option<String>,
+    #[arg(skip)]
+    prompt: Prompt,
 }
 
 // Brackets would be links in the documentation of a field.
-const AUTH_HELP: &str =
-    "Credentials, such as digest:super:PASSWORD; may be repeated [env: VIVARIUM_AUTH]";
+const AUTH_HELP: &str = "Credentials, such as digest:super, which asks for the password; may be repeated [env: VIVARIUM_AUTH]";
 
 impl SessionOptions {
-    /// Checks that `--user` and `--password-file` come together. clap cannot check that, because
-    /// they may be on either side of a nested subcommand.
+    /// Checks that `--user` has a password, and `--password-file` a user. clap cannot check that,
+    /// because they may be on either side of a nested subcommand.
     ///
     /// # Errors
-    /// If only one of them is given.
+    /// If only one of them is given, unless the password can be asked for.
     pub fn check_login(&self) -> Result<(), &'static str> {
         match (&self.user, &self.password_file) {
-            (Some(_), None) => Err("--user needs --password-file"),
+            (Some(_), None) if self.jaas.is_some() => Err("--user needs --password-file"),
+            (Some(_), None) if prompt::terminal().is_none() => {
+                Err("--user needs --password-file, or a terminal to ask for the password")
+            }
             (None, Some(_)) => Err("--password-file needs --user"),
-            (Some(_), Some(_)) | (None, None) => Ok(()),
+            (Some(_), _) | (None, None) => Ok(()),
         }
     }
 
@@ -83,9 +88,10 @@ impl SessionOptions {
     /// `VIVARIUM_AUTH`.
     ///
     /// # Errors
-    /// If the file cannot be read, or has no credentials.
+    /// If the file cannot be read or has no credentials, or a password is not entered.
     pub fn credentials(&self) -> Result<Vec<String>, String> {
-        let mut all = self.auth.clone();
+        let all = self.auth.iter().map(|auth| self.with_password(auth));
+        let mut all = all.collect::<Result<Vec<_>, _>>()?;
         if let Some(file) = &self.auth_file {
             let text = decode(&read(file)?);
             let lines = entries(&text).map_err(|error| format!("{file} {error}"))?;
@@ -105,6 +111,32 @@ impl SessionOptions {
             );
         }
         Ok(all)
+    }
+
+    /// A value of `--auth`, with the password that `digest:USER` lacks.
+    fn with_password(&self, auth: &str) -> Result<String, String> {
+        if auth
+            .strip_prefix("digest:")
+            .is_none_or(|rest| rest.contains(':'))
+        {
+            return Ok(auth.to_owned());
+        }
+        if let Some(password) = self.ask_password(auth)? {
+            return Ok(format!("{auth}:{password}"));
+        }
+        // Digest credentials need no colon.
+        err(
+            "warning: --auth has no password, and there is no terminal to ask for it; use --auth-file or VIVARIUM_AUTH",
+        );
+        Ok(auth.to_owned())
+    }
+
+    /// Asks for the password of `user`, once; `None` without a terminal.
+    ///
+    /// # Errors
+    /// If none is entered.
+    pub fn ask_password(&self, user: &str) -> Result<Option<String>, String> {
+        self.prompt.password(user)
     }
 
     /// The SASL login of `--user` or `--jaas`, if one of them is given.
@@ -147,10 +179,14 @@ impl SessionOptions {
     /// # Errors
     /// If the password file or the JAAS file cannot be used.
     pub fn user_and_password(&self) -> Result<Option<(String, String)>, String> {
-        if let Some(user) = &self.user
-            && let Some(password) = self.password()?
-        {
-            return Ok(Some((user.clone(), password)));
+        if let Some(user) = &self.user {
+            let password = match self.password()? {
+                None if self.jaas.is_none() => self.ask_password(user)?,
+                password => password,
+            };
+            if let Some(password) = password {
+                return Ok(Some((user.clone(), password)));
+            }
         }
         let properties = self.properties()?;
         let property = |wanted: &str| last_value(&properties, wanted);
@@ -200,7 +236,7 @@ impl SessionOptions {
 pub(crate) fn parse_auth(text: &str) -> Result<Auth, String> {
     let (scheme, auth) = text
         .split_once(':')
-        .ok_or("--auth and VIVARIUM_AUTH must be SCHEME:AUTH, such as digest:super:PASSWORD")?;
+        .ok_or("--auth and VIVARIUM_AUTH must be SCHEME:AUTH, with a scheme such as digest")?;
     Ok(Auth {
         scheme: scheme.into(),
         auth: auth.into(),

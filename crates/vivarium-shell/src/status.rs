@@ -15,7 +15,7 @@ use std::process::ExitCode;
 use std::thread;
 use std::time::Duration;
 use vivarium_client::tls::Connector;
-use zoo_cfg::client_port_of;
+use zoo_cfg::{LoadError, client_port_of};
 
 /// Prints the status of the given servers.
 pub fn run(arguments: &StatusArguments) -> ExitCode {
@@ -106,12 +106,24 @@ fn targets(arguments: &StatusArguments) -> Result<(Vec<String>, Option<Connector
     let (servers, tls) = match &arguments.config {
         None => (four_letter::servers(&arguments.server), given),
         Some(file) => {
-            let (server, own) = client_port_of(file).map_err(|error| error.to_string())?;
+            let (server, own) = client_port_of(file).map_err(|error| explain_config(&error))?;
             (vec![server], own.map(|own| given.unwrap_or(own)))
         }
     };
     let connector = tls.as_ref().map(Connector::new).transpose();
     Ok((servers, connector.map_err(|error| error.to_string())?))
+}
+
+/// A config file may hold secrets, so the Debian package lets only the server's user read it.
+fn explain_config(error: &LoadError) -> String {
+    match error {
+        LoadError::Unreadable(_, why) if why.kind() == io::ErrorKind::PermissionDenied => {
+            format!(
+                "{error}; run this as the server's user, or pass -s HOST:PORT instead of --config"
+            )
+        }
+        _ => error.to_string(),
+    }
 }
 
 /// Whether the process answers at all, and its status or the reason why it has none.

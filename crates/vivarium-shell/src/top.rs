@@ -178,7 +178,7 @@ fn explain(error: &Error, missing: &str) -> String {
     match error.code() {
         Some(ErrorCode::NoNode) => missing.to_owned(),
         Some(ErrorCode::NoAuth) => {
-            "only the super user may, and its credentials are missing or wrong; pass them as --auth digest:super:PASSWORD"
+            "only the super user may, and its credentials are missing or wrong; pass --auth digest:super, or --auth-file FILE"
                 .to_owned()
         }
         _ => error.to_string(),

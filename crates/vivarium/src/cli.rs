@@ -321,9 +321,9 @@ mod tests {
     #[test]
     fn incomplete_conflicting_and_foreign_options_are_refused() {
         for line in [
-            "shell --user u",
+            "shell --user u --jaas f",
             "shell --password-file f",
-            "members list --user u",
+            "members --user u list --jaas f",
             "shell -server",
             "status --config zoo.cfg -s h",
             "dev --ca a",

@@ -5,11 +5,14 @@ use crate::cli::{DevArguments, default_data_dir};
 use crate::outcome::ServeError;
 use crate::running::{self, StopSignals};
 use replica::auth::DigestAlgorithm;
+use shell_core::durable;
 use shell_std::tls::{Store, TlsOptions};
 use shell_std::{ClientEncryption, PeerEncryption, ServerSettings, SpawnError};
 use std::env;
+use std::fs::Permissions;
 use std::io::{self, Write};
 use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use vivarium_admin::HttpPorts;
@@ -65,6 +68,10 @@ pub fn dev(arguments: &DevArguments, log: Log) -> Result<(), ServeError> {
         {
             tokio::task::yield_now().await;
         }
+        // Only now is it certain that no other ensemble uses the directory.
+        let credentials = format!("digest:super:{password}\n");
+        let private = Permissions::from_mode(0o600);
+        durable::replace(&directory.join(AUTH_FILE), credentials.as_bytes(), &private)?;
         let banner = banner(
             &ensemble.connect_string(),
             (port, &password),
@@ -82,6 +89,8 @@ pub fn dev(arguments: &DevArguments, log: Log) -> Result<(), ServeError> {
 }
 
 const CONSOLE_PORT: u16 = 8_080;
+/// The super user's credentials. As an argument, every user of the machine could read them.
+const AUTH_FILE: &str = "super.auth";
 
 /// The usual admin port if it is free, or else any free port.
 fn console_port(arguments: &DevArguments) -> io::Result<u16> {
@@ -100,22 +109,35 @@ fn banner(
 ) -> String {
     let program = env::args().next();
     let options = tls.map(|tls| {
-        let (authority, client) = (tls.authority.display(), tls.client.display());
+        let (authority, client) = (quoted(&tls.authority), quoted(&tls.client));
         format!(" --ca {authority} --cert {client}")
     });
     let (program, options) = (
         program.as_deref().unwrap_or("vivarium"),
         options.unwrap_or_default(),
     );
+    let auth_file = quoted(&directory.join(AUTH_FILE));
     format!(
         "connect string: {connect_string}\n\
          console:        http://127.0.0.1:{port}/ (sign in as super, with the password {password})\n\
          shell:          {program} shell -s {connect_string}{options}\n\
-         top:            {program} top -s {connect_string}{options} --auth digest:super:{password}\n\
+         top:            {program} top -s {connect_string}{options} --auth-file {auth_file}\n\
          data:           {}\n\
          stop:           Ctrl-C\n",
         directory.display()
     )
+}
+
+/// A path as one word of a shell command. On macOS, the default directory has a space.
+fn quoted(path: &Path) -> String {
+    let text = path.display().to_string();
+    if text
+        .chars()
+        .all(|it| it.is_alphanumeric() || "/._-+,:@".contains(it))
+    {
+        return text;
+    }
+    format!("'{}'", text.replace('\'', r"'\''"))
 }
 
 /// The certificates of the ensemble, which stay for the next run.

@@ -33,13 +33,14 @@ pub fn members(arguments: &MembersArguments, log: Log) -> ExitCode {
 }
 
 fn run(arguments: &MembersArguments, log: Log) -> Result<(), String> {
+    // Typing a password does not count towards the timeout.
+    let options = &arguments.session;
+    let transport = Transport::of(options)?;
+    let auth = options.credentials()?;
     let clock = Clock::start();
     let timeout = Duration::from_secs(arguments.timeout);
     let command = command(arguments.command.clone());
     let mut machine = Members::new(clock.now(), &command, &arguments.server, timeout)?;
-    let options = &arguments.session;
-    let transport = Transport::of(options)?;
-    let auth = options.credentials()?;
     let give_up_at = clock.now() + timeout;
     let limit = |client: &BlockingClient| {
         response::timeout(client).min(clock.until(give_up_at).max(LAST_ATTEMPT))

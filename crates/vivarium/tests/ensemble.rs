@@ -3,6 +3,7 @@
 use crate::support::http::get;
 use crate::support::{Process, TestDir, expect_exit, run, shell, shell_ok};
 use serde_json::Value;
+use std::os::unix::fs::PermissionsExt;
 
 fn dev(home: &TestDir) -> (Process, String) {
     let data = home.path().display().to_string();
@@ -160,6 +161,13 @@ fn dev_prints_a_console_and_a_top_command_that_work() {
     let (status, _, body) = get(port.split_once('/').unwrap().0, "/console/ensemble", "");
     assert!(status == 200 && body.contains("leader"), "{body}");
     let top = ensemble.wait_for_stdout("top:");
+    let file = home.path().join("super.auth");
+    assert!(
+        top.trim_end()
+            .ends_with(&format!(" --auth-file {}", file.display())),
+        "{top}"
+    );
+    assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, 0o600);
     let mut words = vec!["top", "--once"];
     words.extend(top.split_once(" top ").unwrap().1.split(' '));
     let (code, _, error) = run(&words);

@@ -376,6 +376,66 @@ fn the_debian_package_starts_only_a_server_that_the_operator_enabled() {
 }
 
 #[test]
+fn the_debian_package_lets_only_the_server_read_its_config_file() {
+    let build = fs::read_to_string(format!("{PACKAGING}/deb/build.sh")).unwrap();
+    assert!(build.contains("-m 640 \"$here/deb/zoo.cfg\""));
+    // The mode before an upgrade, whether `dpkg-statoverride` lists the file, and the mode after.
+    for (before, is_overridden, after) in [
+        (0o644, false, 0o640),
+        (0o644, true, 0o644),
+        (0o600, false, 0o600),
+    ] {
+        let home = TestDir::new();
+        let write = |name: &str, text: &str, mode| {
+            let file = home.path().join(name);
+            fs::write(&file, text).unwrap();
+            fs::set_permissions(&file, Permissions::from_mode(mode)).unwrap();
+            file
+        };
+        // Stand-ins for the programs that read or change the machine.
+        write("getent", "#!/bin/sh\n", 0o755);
+        write("install", "#!/bin/sh\n", 0o755);
+        write("chgrp", "#!/bin/sh\necho \"chgrp $*\"\n", 0o755);
+        write(
+            "dpkg-statoverride",
+            &format!("#!/bin/sh\n{is_overridden}\n"),
+            0o755,
+        );
+        let files = ["zoo.cfg", "zoo.cfg.bak"].map(|name| write(name, "", before));
+        let directory = home.path().to_str().unwrap();
+        let path = format!("{directory}:{}", std::env::var("PATH").unwrap());
+        let variables = [
+            ("PATH", &*path),
+            ("VIVARIUM_RUN", directory),
+            ("VIVARIUM_ETC", directory),
+        ];
+        let (code, out, stderr) = script("deb/postinst", &["configure", "0.1.12"], &variables);
+        assert_eq!(code, 0, "{stderr}");
+        for file in files {
+            assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, after);
+            let call = format!("chgrp -h vivarium {}\n", file.display());
+            assert_eq!(out.contains(&call), before != after, "{out}");
+        }
+    }
+}
+
+#[test]
+fn the_manifest_opens_the_peer_ports_only_to_its_own_pods() {
+    let manifest = fs::read_to_string(format!("{PACKAGING}/kubernetes/vivarium.yaml")).unwrap();
+    let mut objects = manifest.split("\n---\n");
+    let policy = objects.find(|it| it.contains("\nkind: NetworkPolicy\n"));
+    let rules: Vec<&str> = policy.unwrap().split("\n    - ").skip(1).collect();
+    let (own, open): (Vec<&str>, Vec<&str>) = rules.iter().partition(|it| it.starts_with("from:"));
+    assert!(own.iter().all(|it| it.contains("{ app: vivarium }")));
+    assert!(rules.iter().all(|it| it.contains("ports:")));
+    for (port, is_open) in [(2181, true), (7000, true), (2888, false), (3888, false)] {
+        assert!(manifest.contains(&format!("containerPort: {port} ")));
+        let has_port = |rules: &[&str]| rules.concat().contains(&format!("port: {port} "));
+        assert_eq!((has_port(&open), has_port(&own)), (is_open, !is_open));
+    }
+}
+
+#[test]
 fn zk_cleanup_frees_space_or_says_why_it_cannot() {
     let home = TestDir::new();
     let config = home.standalone("autopurge.purgeInterval=0\nsnapCount=2");

@@ -135,6 +135,15 @@ status() {
 }
 
 case $command in
+start | stop | restart | status)
+    if [ -e "$file" ] && [ ! -r "$file" ]; then
+        tell "cannot read $file; run this as the server's user, or check the server with: vivarium status -s HOST:PORT"
+        exit 1
+    fi
+    ;;
+esac
+
+case $command in
 start) start ;;
 start-foreground) exec "$program" serve "$file" ;;
 stop) stop ;;

@@ -15,7 +15,8 @@ chmod 755 "$root"
 
 install -D -m 755 "$program" "$root/usr/bin/vivarium"
 install -D -m 644 "$here/systemd/vivarium.service" "$root/usr/lib/systemd/system/vivarium.service"
-install -D -m 644 "$here/deb/zoo.cfg" "$root/etc/vivarium/zoo.cfg"
+# It may hold passwords, and the super user's unsalted digest. postinst gives it to the server's group.
+install -D -m 640 "$here/deb/zoo.cfg" "$root/etc/vivarium/zoo.cfg"
 # Apache's package may have these names in the path.
 install -D -m 755 -t "$root/usr/share/vivarium/bin" "$here"/bin/*.sh
 install -D -m 644 -t "$root/usr/share/vivarium/monitoring" "$here"/monitoring/*

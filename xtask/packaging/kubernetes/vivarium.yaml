@@ -31,6 +31,26 @@ spec:
     - { name: election, port: 3888 }
     - { name: metrics, port: 7000 }
 ---
+# Whoever reaches the quorum and election ports can pose as a server. Every port that is not listed here is closed too.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: vivarium
+spec:
+  podSelector:
+    matchLabels: { app: vivarium }
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: { app: vivarium }
+      ports:
+        - { protocol: TCP, port: 2888 }
+        - { protocol: TCP, port: 3888 }
+    - ports:
+        - { protocol: TCP, port: 2181 }
+        - { protocol: TCP, port: 7000 }
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -16,7 +16,9 @@ pub enum Error {
     #[error("the migration did not finish in time: {0}; run the command again to continue")]
     TimedOut(Obstacle),
     /// An ACL forbids the write.
-    #[error("not authorized to write {CUTOVER_ZNODE}; pass --auth digest:super:PASSWORD")]
+    #[error(
+        "not authorized to write {CUTOVER_ZNODE}; pass --auth digest:super, or --auth-file FILE"
+    )]
     NoAuth,
     /// No session could be opened for the write.
     #[error("cannot write {CUTOVER_ZNODE}: {0}; run the command again to continue")]

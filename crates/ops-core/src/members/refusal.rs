@@ -44,7 +44,7 @@ const EXPLANATIONS: [(ErrorCode, Result<&str, &str>); 6] = [
         ErrorCode::NoAuth,
         Err(
             "permission to write /zookeeper/config was denied: authenticate with --auth \
-             digest:super:PASSWORD, which must match the servers' \
+             digest:super, or with --auth-file FILE; the password must match the servers' \
              DigestAuthenticationProvider.superDigest",
         ),
     ),

@@ -162,7 +162,7 @@ fn a_denied_change_names_the_credential_and_the_setting_that_it_must_match() {
     let Some(Output::Finished(Err(why))) = output else {
         panic!("{output:?}");
     };
-    assert!(why.contains("--auth digest:super:"), "{why}");
+    assert!(why.contains("--auth digest:super,"), "{why}");
     assert!(why.contains("superDigest"), "{why}");
 }
 

@@ -44,9 +44,9 @@ Each command is answered with one line: `ok`, a server ID, `none` or `error: MES
 pub(super) const MEMBERS_HELP: &str = "\
 Examples:
   vivarium members list
-  vivarium members add '4=zk4:2888:3888;2181' --auth digest:super:PASSWORD
-  vivarium members replace 2 '5=zk5:2888:3888;2181' --auth digest:super:PASSWORD
-  vivarium members remove 3 --auth digest:super:PASSWORD
+  vivarium members add '4=zk4:2888:3888;2181' --auth digest:super
+  vivarium members replace 2 '5=zk5:2888:3888;2181' --auth digest:super
+  vivarium members remove 3 --auth digest:super
   vivarium members list -s zk1:2281 --ca authority.pem --cert client.pem
 
 Changes require reconfigEnabled=true on every server. If a command is interrupted, run it again. \
@@ -54,7 +54,7 @@ Only a new voter is waited for: before you stop a replaced observer, check its s
 
 pub(super) const TOP_HELP: &str = "\
 Examples:
-  vivarium top -s zk1 --auth digest:super:PASSWORD
+  vivarium top -s zk1 --auth digest:super
   vivarium top -s zk1 --auth-file super.auth --once --json
   vivarium top -s zk1 --auth-file super.auth --evict 0x100a3f0001
 
@@ -125,6 +125,7 @@ reload changed files. Anyone with authority.key can issue certificates, so do no
 
 pub(super) const BACKUP_HELP: &str = "\
 Examples:
+  vivarium backup -s zk1:8080 backup.viv    # asks for the password
   vivarium backup -s zk1:8080 --password-file super.txt backup.viv
   vivarium backup -s zk1:8080 --password-file super.txt - | gzip > backup.viv.gz
   vivarium backup --from /var/lib/vivarium --until-zxid 0x100000007 undo.viv
