@@ -116,13 +116,11 @@ fn targets(arguments: &StatusArguments) -> Result<(Vec<String>, Option<Connector
 
 /// A config file may hold secrets, so the Debian package lets only the server's user read it.
 fn explain_config(error: &LoadError) -> String {
-    match error {
-        LoadError::Unreadable(_, why) if why.kind() == io::ErrorKind::PermissionDenied => {
-            format!(
-                "{error}; run this as the server's user, or pass -s HOST:PORT instead of --config"
-            )
-        }
-        _ => error.to_string(),
+    if matches!(error, LoadError::Unreadable(_, why) if why.kind() == io::ErrorKind::PermissionDenied)
+    {
+        format!("{error}; run this as the server's user, or pass -s HOST:PORT instead of --config")
+    } else {
+        error.to_string()
     }
 }
 
