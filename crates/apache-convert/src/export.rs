@@ -81,6 +81,12 @@ pub fn export(arguments: &ExportArguments, log: Log) -> Result<(), MoveError> {
         arguments.to.display()
     ));
     warn_of_settings(&state.tree, log);
+    if let count @ 1.. = state.sessions.hashed() {
+        log.warn(format_args!(
+            "{count} sessions have random passwords, which Apache rejects; their clients must open \
+             new sessions, and their ephemeral znodes stay until the old ones time out"
+        ));
+    }
     Ok(())
 }
 

@@ -4,7 +4,7 @@
 use crate::entry::{Entry, Moment, Seen};
 use crate::reader::Entries;
 use crate::recorder::Recorder;
-use crate::replay::{ReplayDisk, ReplayError, read_start};
+use crate::replay::{ReplayDisk, ReplayError, pass_password_hash, read_start};
 use crate::{ReadError, Recorded};
 use replica::Config;
 use replica::io::Input;
@@ -61,7 +61,8 @@ pub fn beginning_of(run: &Path) -> Result<(Config, Instant, WallTime), ReplayErr
 }
 
 /// Starts the recorded replica again from the recorded reads of its disk. `None` if the recorded
-/// replica did not start.
+/// replica did not start. It knows the hashes of all session passwords in the recording, so it
+/// answers the recorded handshakes as before.
 ///
 /// # Errors
 /// When the recording cannot be read.
@@ -72,5 +73,11 @@ pub fn restart(run: &Path, recorder: Option<Recorder>) -> Result<Option<Recorded
     };
     let (now, wall) = moment.clocks();
     let mut disk = ReplayDisk::new(&mut entries);
-    Ok(Recorded::start(settings, &mut disk, now, wall, recorder).ok())
+    let Ok(mut started) = Recorded::start(settings, &mut disk, now, wall, recorder) else {
+        return Ok(None);
+    };
+    while let Some(entry) = entries.next()? {
+        pass_password_hash(&entry, &mut started.replica);
+    }
+    Ok(Some(started))
 }

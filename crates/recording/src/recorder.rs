@@ -94,7 +94,7 @@ impl Recorder {
     fn begin(&mut self, settings: &Settings, now: Instant, wall: WallTime) {
         self.moment = Moment::new(now, wall);
         self.secrets = Redactor::new(settings.config.auth.digest);
-        self.session_passwords = SessionPasswords::new(settings.session_secrets.clone());
+        self.session_passwords = SessionPasswords::new(settings, wall);
         let mut settings = settings.clone();
         settings.config.auth = settings.config.auth.without_passwords();
         settings.peer_auth = settings.peer_auth.without_passwords();
@@ -117,10 +117,19 @@ impl Recorder {
             self.secrets.forget(conn);
             self.session_passwords.forget(conn);
         }
+        if let Input::ClientConnected { .. } = input
+            && let Some(hash) = self.session_passwords.draw()
+        {
+            self.push(&Entry::DrawnPassword(hash.0));
+        }
         if let Input::ClientBytes { conn, bytes } = *input
             && !self.has_stopped
         {
             let replaced = self.session_passwords.replace_in_input(conn, bytes);
+            if let Some(hash) = replaced.as_ref().and_then(|replaced| replaced.hash) {
+                self.push(&Entry::PresentedPassword(conn.0, hash.0));
+            }
+            let replaced = replaced.map(|replaced| replaced.bytes);
             let bytes = replaced.as_deref().unwrap_or(bytes);
             let (digests, redacted_copy) = self.secrets.redact(conn, bytes);
             for id in &digests {

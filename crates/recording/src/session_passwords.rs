@@ -1,12 +1,13 @@
 //! Keeps session passwords out of a recording. The recording has no session secrets, so its replay
-//! uses Apache's function. Handshakes are therefore recorded as that server would have seen them:
-//! with Apache's password where the real one was right, and with a wrong one where it was not.
+//! derives passwords with Apache's function. Handshakes are therefore recorded as that server would
+//! have seen them: with Apache's password where the real one was the derived one, and with a wrong
+//! one where it was not. Of random passwords, the recording has only the hashes, as the log does.
 
 use core::ops::Range;
 use replica::io::Output;
-use replica::{ConnId, SessionSecrets};
+use replica::{ConnId, PasswordGenerator, PasswordHash, SessionSecrets, Settings};
 use std::collections::BTreeMap;
-use zk_types::SessionId;
+use zk_types::{SessionId, WallTime};
 
 /// Offsets in the frames of a handshake, including the length prefix. In both, the session id is
 /// followed by the password's length and the password.
@@ -16,12 +17,37 @@ const RESPONSE_SESSION: usize = 12;
 const RESPONSE_PASSWORD: Range<usize> = 24..40;
 
 /// Replaces the passwords in handshakes.
-#[derive(Default)]
 pub(crate) struct SessionPasswords {
     secrets: SessionSecrets,
     apache: SessionSecrets,
-    /// The first bytes of each connection, up to the end of the password.
-    heads: BTreeMap<ConnId, Vec<u8>>,
+    /// Draws the same passwords as the server, but earlier.
+    generator: Option<PasswordGenerator>,
+    handshakes: BTreeMap<ConnId, Handshake>,
+}
+
+#[derive(Default)]
+struct Handshake {
+    /// The first bytes of the connection, up to the end of the password.
+    head: Vec<u8>,
+    is_answered: bool,
+}
+
+/// Client input as it is recorded.
+pub(crate) struct Replaced {
+    pub(crate) bytes: Vec<u8>,
+    /// The hash of the presented password, if it ends in these bytes.
+    pub(crate) hash: Option<PasswordHash>,
+}
+
+impl Default for SessionPasswords {
+    fn default() -> Self {
+        SessionPasswords {
+            secrets: SessionSecrets::apache(),
+            apache: SessionSecrets::apache(),
+            generator: None,
+            handshakes: BTreeMap::new(),
+        }
+    }
 }
 
 /// Shows no password.
@@ -32,20 +58,28 @@ impl core::fmt::Debug for SessionPasswords {
 }
 
 impl SessionPasswords {
-    pub(crate) fn new(secrets: SessionSecrets) -> Self {
+    pub(crate) fn new(settings: &Settings, started: WallTime) -> Self {
+        let generator = || PasswordGenerator::new(settings, started);
         SessionPasswords {
-            secrets,
+            secrets: settings.session_secrets.clone(),
+            generator: settings.random_passwords.then(generator),
             ..SessionPasswords::default()
         }
     }
 
-    pub(crate) fn forget(&mut self, conn: ConnId) {
-        self.heads.remove(&conn);
+    /// The hash of one more password that the server would draw. It draws at most one for each
+    /// connection.
+    pub(crate) fn draw(&mut self) -> Option<PasswordHash> {
+        Some(PasswordHash::of(&self.generator.as_mut()?.draw()))
     }
 
-    /// Returns the copy to record, if `bytes` contains part of a connect request's password.
-    pub(crate) fn replace_in_input(&mut self, conn: ConnId, bytes: &[u8]) -> Option<Vec<u8>> {
-        let head = self.heads.entry(conn).or_default();
+    pub(crate) fn forget(&mut self, conn: ConnId) {
+        self.handshakes.remove(&conn);
+    }
+
+    /// Returns what to record, if `bytes` contains part of a connect request's password.
+    pub(crate) fn replace_in_input(&mut self, conn: ConnId, bytes: &[u8]) -> Option<Replaced> {
+        let head = &mut self.handshakes.entry(conn).or_default().head;
         let before = head.len();
         if before == REQUEST_PASSWORD.end {
             return None;
@@ -67,19 +101,26 @@ impl SessionPasswords {
         for at in arrived {
             copy[at - before] = substitute[at - start];
         }
-        Some(copy)
+        let password = <&[u8; 16]>::try_from(&head[start..]).ok();
+        let hash = password.filter(|_| session != SessionId::NONE);
+        let hash = hash.map(PasswordHash::of);
+        Some(Replaced { bytes: copy, hash })
     }
 
     /// Returns the output to record, if `output` begins with a successful connect response.
-    pub(crate) fn replace_in_output(&self, output: &Output) -> Option<Output> {
+    pub(crate) fn replace_in_output(&mut self, output: &Output) -> Option<Output> {
         let Output::ClientSend { conn, bytes } = output else {
             return None;
         };
+        if core::mem::replace(&mut self.handshakes.get_mut(conn)?.is_answered, true) {
+            return None;
+        }
         let (session, length) = session_and_length(bytes, RESPONSE_SESSION)?;
         // The frame's length, with or without `readOnly`, and the protocol version.
         let is_response = matches!(bytes[..8], [0, 0, 0, 36 | 37, 0, 0, 0, 0])
             && length == RESPONSE_PASSWORD.len()
-            && *bytes.get(RESPONSE_PASSWORD)? == self.secrets.issue(session);
+            && bytes.len() >= RESPONSE_PASSWORD.end
+            && session != SessionId::NONE;
         is_response.then(|| {
             let mut bytes = bytes.clone();
             bytes[RESPONSE_PASSWORD].copy_from_slice(&self.apache.issue(session));
@@ -109,22 +150,27 @@ mod tests {
     }
 
     #[test]
-    fn only_the_verdict_on_a_password_is_recorded_however_it_arrives() {
+    fn only_the_verdict_on_a_password_and_its_hash_are_recorded_however_it_arrives() {
         let secret = SessionSecret::new(&[1; 16]).unwrap();
         let secrets = SessionSecrets::new(vec![secret]).unwrap();
-        let apache = SessionSecrets::default().issue(SESSION);
+        let mut settings = Settings::new(zk_types::ServerId(1));
+        settings.session_secrets = secrets.clone();
+        let apache = SessionSecrets::apache().issue(SESSION);
         let mut refused = apache;
         refused[15] ^= 1;
         for (sent, expected) in [(secrets.issue(SESSION), apache), (apache, refused)] {
-            let sent = request(&sent);
+            let (hash, sent) = (PasswordHash::of(&sent), request(&sent));
             for size in 1..=sent.len() {
-                let mut passwords = SessionPasswords::new(secrets.clone());
+                let mut passwords = SessionPasswords::new(&settings, WallTime(0));
+                let mut hashes = Vec::new();
                 let pieces = sent.chunks(size).flat_map(|piece| {
                     let copy = passwords.replace_in_input(ConnId(1), piece);
-                    copy.unwrap_or_else(|| piece.to_vec())
+                    hashes.extend(copy.as_ref().and_then(|copy| copy.hash));
+                    copy.map_or_else(|| piece.to_vec(), |copy| copy.bytes)
                 });
                 let recorded: Vec<u8> = pieces.collect();
                 assert_eq!(recorded, request(&expected), "in pieces of {size}");
+                assert_eq!(hashes, [hash]);
             }
         }
     }

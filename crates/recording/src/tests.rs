@@ -60,6 +60,23 @@ fn recordings_of_forms_2_and_3_replay() {
     }
 }
 
+/// Release 0.1.12 recorded a client that opens a session, and resumes it with a second connection.
+#[test]
+fn a_recording_of_form_5_opens() {
+    let run = concat!(env!("CARGO_MANIFEST_DIR"), "/samples/0.1.12").as_ref();
+    let mut connections = 0;
+    crate::for_each_event(run, |event| {
+        let connects = matches!(
+            event,
+            crate::Event::Input(_, _, Input::ClientConnected { .. })
+        );
+        connections += u32::from(connects);
+    })
+    .unwrap();
+    assert_eq!(connections, 2);
+    assert!(replay(run).unwrap().version.contains("0.1.12"));
+}
+
 #[test]
 fn the_first_output_that_differs_is_named_with_its_input() {
     let mut entries = recorded_run();

@@ -1,7 +1,9 @@
 //! Benchmarks the write path without I/O. `cargo run --release -p replica --example write_path`
 //! prints the nanoseconds per write on a standalone server. Run it under
 //! `valgrind --tool=callgrind --cache-sim=yes` for instruction and cache-miss counts, which do not
-//! depend on the machine's load. With the argument `reads`, it measures `getData` instead.
+//! depend on the machine's load. With the argument `reads`, it measures `getData` instead. With
+//! `sessions` it measures the opening of sessions, and with `sessions derived` the same without
+//! random passwords.
 #![expect(clippy::print_stdout, reason = "the example prints its result")]
 #![allow(
     clippy::disallowed_methods,
@@ -15,7 +17,7 @@ use replica::io::{Input, Output};
 use replica::{ConnId, Replica};
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
-use support::{Client, MemoryDisk, Standalone, config, create, get, set, wall};
+use support::{Client, MemoryDisk, Standalone, config, connect_request, create, get, set, wall};
 use wal::{DiskOp, DiskTask};
 
 const CLIENTS: usize = 32;
@@ -29,11 +31,16 @@ const BATCHES: usize = 40;
 const ROUNDS: u32 = 10;
 /// The length prefix, the header and a `Stat`.
 const REPLY_BYTES: usize = 88;
+const CONNECT_RESPONSE_BYTES: usize = 41;
 
 fn main() {
-    let reads = std::env::args().any(|argument| argument == "reads");
+    let has_argument = |name| std::env::args().any(|argument| argument == name);
+    if has_argument("sessions") {
+        return open_sessions(server(!has_argument("derived")));
+    }
+    let reads = has_argument("reads");
     let reply_bytes = REPLY_BYTES + if reads { 4 + VALUE.len() } else { 0 };
-    let mut server = server();
+    let mut server = server(true);
     let mut clients: Vec<Client> = (0..CLIENTS).map(|_| server.connect()).collect();
     for node in 0..NODES {
         let received = server.ask(&mut clients[0], &create(&path(node), &VALUE, 0));
@@ -66,14 +73,47 @@ fn main() {
     println!("{}", best.min().expect("ROUNDS is not 0").as_nanos());
 }
 
-fn server() -> Standalone {
+/// Each client connects, opens a session, and disconnects.
+fn open_sessions(mut server: Standalone) {
+    let (replica, now) = (&mut server.replica, server.now);
+    let request = connect_request(zk_types::SessionId::NONE, &[0; 16]);
+    let (ip, port, mut conns) = ([127, 0, 0, 1].into(), 4711, (1..).map(ConnId));
+    let count = u32::try_from(BATCHES * CLIENTS).expect("the count fits");
+    let best = (0..ROUNDS).map(|_| {
+        let started = Instant::now();
+        for _ in 0..BATCHES {
+            let batch = conns.by_ref().take(CLIENTS);
+            let packets: Vec<_> = batch.map(|conn| (conn, request.clone())).collect();
+            let unused = &mut VecDeque::new();
+            for &(conn, _) in &packets {
+                step(
+                    replica,
+                    now,
+                    Input::ClientConnected { conn, ip, port },
+                    unused,
+                );
+            }
+            let sent = serve(replica, now, &packets);
+            assert_eq!(sent, CLIENTS * CONNECT_RESPONSE_BYTES, "all are granted");
+            for &(conn, _) in &packets {
+                step(replica, now, Input::ClientClosed { conn }, unused);
+            }
+        }
+        started.elapsed() / count
+    });
+    println!("{}", best.min().expect("ROUNDS is not 0").as_nanos());
+}
+
+fn server(random_passwords: bool) -> Standalone {
     let config = replica::Config {
         segment_bytes: 64 << 20,
         snapshot_txns: u32::MAX,
         fetch_nodes_min: 2 * NODES,
         ..config()
     };
-    Standalone::start_on(MemoryDisk::default(), config)
+    let mut settings = replica::Settings::from(config);
+    settings.random_passwords = random_passwords;
+    Standalone::start_on(MemoryDisk::default(), settings)
 }
 
 fn path(node: usize) -> String {

@@ -1,14 +1,18 @@
 //! The payload of a log record: a transaction, and the request that it answers.
 //!
 //! Eight bytes hold the id of the server that received the request, and eight the request's tag.
-//! The transaction follows in Apache's log format.
+//! The transaction follows in Apache's log format. The opening of a session may end with the hash
+//! of its password, which earlier releases skip as they do Apache's digest.
 
 use crate::messages::RequestTag;
 use alloc::vec::Vec;
 use jute::{DecodeError, Reader, Writer};
+use session::PasswordHash;
 use zab_core::ConfigRecord;
 use zk_proto::{decode_shared_txn, encode_txn};
-use zk_types::{Bytes, CreateTxn, Record, RecordBody, ServerId, Txn, TxnHeader, WallTime};
+use zk_types::{
+    Bytes, CreateTxn, ErrorCode, Record, RecordBody, ServerId, SessionId, Txn, TxnHeader, WallTime,
+};
 
 /// The server and request that await a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,6 +51,7 @@ pub(crate) fn encode(
     origin: Origin,
     header: &TxnHeader,
     txn: &Txn,
+    hash: Option<PasswordHash>,
     scratch: &mut Vec<u8>,
 ) -> Bytes {
     scratch.clear();
@@ -54,11 +59,46 @@ pub(crate) fn encode(
     writer.long(origin.server.0.cast_signed());
     writer.long(origin.tag.0.cast_signed());
     encode_txn(header, txn, scratch);
+    if let Some(hash) = hash {
+        scratch.extend_from_slice(&hash.0);
+    }
     let has_one_value = matches!(txn, Txn::SetData { .. } | Txn::Create(_));
     if scratch.capacity() > SCRATCH_BYTES || has_one_value && scratch.len() >= Bytes::LARGE {
         return core::mem::take(scratch).into();
     }
     Bytes::from(scratch.as_slice())
+}
+
+/// The origin, the header and the timeout.
+const OPENING_BYTES: usize = 52;
+
+/// The hash in the payload of `txn`, if that opens a session with a random password.
+#[inline]
+pub(crate) fn password_hash(txn: &Txn, payload: &[u8]) -> Option<PasswordHash> {
+    let Txn::CreateSession { .. } = txn else {
+        return None;
+    };
+    Some(PasswordHash(payload.get(OPENING_BYTES..)?.try_into().ok()?))
+}
+
+/// The transaction, of no session, from which new sessions get random passwords, or derived ones
+/// again. All releases apply an error as a no-op.
+pub(crate) fn password_switch(is_random: bool) -> Txn {
+    Txn::Error(match is_random {
+        true => ErrorCode::AuthFailed,
+        false => ErrorCode::Unimplemented,
+    })
+}
+
+/// The argument of [`password_switch`], if that made the transaction.
+#[inline]
+pub(crate) fn switched_passwords(header: &TxnHeader, txn: &Txn) -> Option<bool> {
+    if header.session != SessionId::NONE {
+        return None;
+    }
+    [true, false]
+        .into_iter()
+        .find(|is_random| *txn == password_switch(*is_random))
 }
 
 /// Makes a large value refer to the `payload` that was encoded from it, so that the tree and the

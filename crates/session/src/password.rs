@@ -1,9 +1,47 @@
 //! The password of a session.
 
+use constant_time_eq::constant_time_eq_n;
+use siphasher::sip128::SipHasher24;
 use zk_types::SessionId;
 
 /// Length of a session's password.
 pub const PASSWORD_BYTES: usize = 16;
+
+/// The hash of a random password, which servers store and replicate in its place. `==` takes the
+/// same time however much of two hashes is equal.
+///
+/// ```
+/// use session::{PasswordHash, SessionId, Sessions};
+///
+/// let (id, password) = (SessionId(7), *b"16 random bytes.");
+/// let mut sessions = Sessions::new();
+/// sessions.open_with_hash(id, 4_000, PasswordHash::of(&password));
+///
+/// assert_eq!(sessions.password_hash(id), Some(PasswordHash::of(&password)));
+/// assert_ne!(sessions.password_hash(id), Some(PasswordHash::of(&session::password(id))));
+/// ```
+#[derive(Clone, Copy, Debug)]
+pub struct PasswordHash(pub [u8; PasswordHash::BYTES]);
+
+impl PasswordHash {
+    /// The length of a hash. A guess is accepted with a probability of 2⁻⁹⁶.
+    pub const BYTES: usize = 12;
+
+    /// The first bytes of the 128-bit SipHash-2-4 of the empty message, with the password as the
+    /// key. That hides a random key, but no password that a person has chosen.
+    pub fn of(password: &[u8; PASSWORD_BYTES]) -> PasswordHash {
+        let hash = SipHasher24::new_with_key(password).hash(&[]).as_bytes();
+        PasswordHash(*hash.first_chunk().expect("the whole hash has 16 bytes"))
+    }
+}
+
+impl PartialEq for PasswordHash {
+    fn eq(&self, other: &PasswordHash) -> bool {
+        constant_time_eq_n(&self.0, &other.0)
+    }
+}
+
+impl Eq for PasswordHash {}
 
 /// The password of a session, computed from the id: equal on all servers, and not a secret.
 ///
@@ -42,6 +80,14 @@ impl JavaRandom {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Hashes are stored, so they must never change. This is SipHash's first test vector.
+    #[test]
+    fn a_hash_is_the_truncated_siphash_of_nothing() {
+        let key = 0x0001_0203_0405_0607_0809_0a0b_0c0d_0e0f_u128.to_be_bytes();
+        let hex = base16ct::lower::encode_string(&PasswordHash::of(&key).0);
+        assert_eq!(hex, "a3817f04ba25a8e66df67214");
+    }
 
     #[test]
     fn the_passwords_are_those_of_apache() {

@@ -1,4 +1,4 @@
-//! Session passwords that only the holders of a secret can compute.
+//! Session passwords that are derived from ids, for sessions without a [`crate::PasswordHash`].
 
 use crate::password::{PASSWORD_BYTES, password};
 use alloc::vec;
@@ -51,7 +51,8 @@ impl fmt::Debug for SessionSecret {
 }
 
 /// The secrets of a server. The first issues passwords, and all are accepted, so that servers can
-/// change to a new secret one at a time. The default is [`SessionSecret::APACHE`] alone.
+/// change to a new secret one at a time. A random password needs no secret: see
+/// [`crate::PasswordHash`].
 ///
 /// Every server must accept the secret that any other issues with, also after a restart. Otherwise
 /// a client that reconnects loses its session.
@@ -65,6 +66,11 @@ impl SessionSecrets {
         (!secrets.is_empty()).then_some(SessionSecrets(secrets))
     }
 
+    /// [`SessionSecret::APACHE`] alone, with which anybody can take over any session.
+    pub fn apache() -> SessionSecrets {
+        SessionSecrets(vec![SessionSecret::APACHE])
+    }
+
     /// The password for a new or resumed session.
     pub fn issue(&self, id: SessionId) -> [u8; PASSWORD_BYTES] {
         self.0[0].password(id)
@@ -76,12 +82,6 @@ impl SessionSecrets {
         self.0.iter().fold(false, |is_accepted, secret| {
             is_accepted | constant_time_eq(&secret.password(id), password)
         })
-    }
-}
-
-impl Default for SessionSecrets {
-    fn default() -> Self {
-        SessionSecrets(vec![SessionSecret::APACHE])
     }
 }
 
@@ -122,8 +122,8 @@ mod tests {
     }
 
     #[test]
-    fn the_default_is_the_function_of_apache() {
-        assert_eq!(SessionSecrets::default().issue(ID), password(ID));
+    fn the_function_of_apache_needs_no_secret() {
+        assert_eq!(SessionSecrets::apache().issue(ID), password(ID));
     }
 
     #[test]

@@ -7,6 +7,9 @@ mod model;
 mod steps;
 
 use proptest::test_runner::{Config, TestCaseError, TestRunner};
+use session::lease::Lessor;
+use session::{Epoch, Instant, ServerId, SessionId, Sessions};
+use std::time::Duration;
 
 #[test]
 fn the_model_kills_every_mutant() {
@@ -19,6 +22,22 @@ fn the_model_kills_every_mutant() {
     ] {
         assert!(!survives(name), "{name} survives");
     }
+    assert!(a_resumed_session_keeps_the_longer_timeout(""));
+    assert!(!a_resumed_session_keeps_the_longer_timeout(
+        "resumed-session-is-shortened"
+    ));
+}
+
+fn a_resumed_session_keeps_the_longer_timeout(mutant: &str) -> bool {
+    zk_types::activate_mutant(mutant);
+    let (id, tick, now) = (SessionId(1), Duration::from_secs(2), Instant::ZERO);
+    let [shorter, same] = [1_000, 6_000].map(|timeout_ms| {
+        let sessions = Sessions::from_entries([(id, 6_000)]);
+        let mut lessor = Lessor::<()>::new(Epoch(1), tick, &sessions, now);
+        lessor.start(id, timeout_ms, Some(ServerId(1)), now);
+        lessor.expiry().next_deadline()
+    });
+    shorter == same
 }
 
 fn survives(mutant: &str) -> bool {

@@ -130,6 +130,7 @@ impl ServerSettings {
         let (mut replica, record) = (self.replica.clone(), self.record.clone());
         if !self.keeps_seed {
             mix_in_randomness(&mut replica.config);
+            replica.password_key = replica::PasswordKey(rand::random());
         }
         let directories = self.directories.clone();
         let disk = claim_disk(&directories, &mut |event| self.report(&event))?;

@@ -70,6 +70,7 @@ pub fn run(arguments: &StatusArguments) -> ExitCode {
         as_table(&rows)
             + &availability::lines(&rows)
             + &undo_line(&rows)
+            + &passwords_line(&rows)
             + &restore_warnings(rows.iter().flat_map(|row| &row.status))
             + &warning.unwrap_or_default()
     };
@@ -209,6 +210,15 @@ fn undo_line(rows: &[Row]) -> String {
     };
     let (hours, minutes, seconds) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
     format!("\n\nUndo reaches back at least {hours}h {minutes}m {seconds}s on {server}.")
+}
+
+/// Counts the sessions that began before an upgrade or a migration was complete.
+fn passwords_line(rows: &[Row]) -> String {
+    let serving = rows.iter().filter(|row| row.status.is_ok());
+    match serving.filter_map(|row| row.derived_passwords).max() {
+        None | Some(0) => String::new(),
+        Some(count) => format!("\nSessions without a random password: {count}."),
+    }
 }
 
 pub(crate) fn memory_warning(shortage: &MemoryShortage) -> String {

@@ -32,14 +32,16 @@ async fn only_the_owner_resumes_a_session_and_no_log_or_recording_tells_how() {
     let (id, password) = (owner.session().id, owner.session().password);
     let secret = SessionSecret::new(SECRET.as_bytes()).unwrap();
     let secrets = SessionSecrets::new(vec![secret]).unwrap();
-    assert_eq!(password, secrets.issue(id));
+    assert_ne!(password, secrets.issue(id));
     let resume = |password: &[u8]| {
         let mut settings = ConnectSettings::default();
         let password = password.to_vec();
         settings.session = Some(SavedSession { id, password });
         Client::open(&address, settings)
     };
-    assert!(resume(&SessionSecrets::default().issue(id)).await.is_err());
+    for derived in [secrets, SessionSecrets::apache()] {
+        assert!(resume(&derived.issue(id)).await.is_err());
+    }
     assert_eq!(resume(&password).await.unwrap().session().id, id);
     server.stop();
 

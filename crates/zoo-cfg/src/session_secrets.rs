@@ -1,4 +1,4 @@
-//! `vivarium.sessionSecretsFile`: the secrets from which session passwords are derived.
+//! `vivarium.sessionSecretsFile`: the secrets for sessions that have no random password.
 
 use crate::files::text;
 use crate::library::broken_rule;
@@ -20,7 +20,7 @@ pub(crate) fn session_secrets(
     warnings: &mut Vec<Warning>,
 ) -> Result<SessionSecrets, ConfigError> {
     let Some((file, _)) = settings.get(KEY) else {
-        return Ok(SessionSecrets::default());
+        return Ok(SessionSecrets::apache());
     };
     if file.is_empty() {
         return Err(config_error(format!(
@@ -43,12 +43,11 @@ pub(crate) fn session_secrets(
             };
             warnings.push(Warning::actionable(format!(
                 "{at}: the comment is part of the secret, and the text before it {outcome}; editing the comment \
-                 ends the sessions that this line has issued, so rotate to a new secret, and give comments their own lines"
+                 ends the sessions that this line has issued, so leave it until they have ended"
             )));
             secrets.extend(shorter);
         }
     }
-    let lists_apache = secrets.iter().any(SessionSecret::is_apache);
     let secrets = SessionSecrets::new(secrets).ok_or_else(|| {
         config_error(format!(
             "{file}, which {KEY} names, has no secret (lines that start with # are comments); {REMEDY}"
@@ -59,12 +58,6 @@ pub(crate) fn session_secrets(
         return Err(config_error(format!(
             "migrate.from requires `{APACHE}` as the first line of {file}, because Apache's servers accept no \
              other session passwords; put it first, or remove migrate.from if the migration is finished"
-        )));
-    }
-    if lists_apache {
-        warnings.push(Warning::actionable(format!(
-            "{file} lists `{APACHE}`, so anybody can still take over a session; remove that line once all \
-             servers issue passwords from a secret"
         )));
     }
     Ok(secrets)

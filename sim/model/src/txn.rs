@@ -87,11 +87,16 @@ pub enum Mortality {
     After(i64),
 }
 
+/// The opening of a session may end with the hash of its password.
+const PASSWORD_HASH_BYTES: usize = 12;
+
 /// Reads the payload of a transaction's record.
 pub fn read(payload: &[u8]) -> Result<Entry, Malformed> {
     let mut bytes = Bytes(payload);
     let entry = entry(&mut bytes)?;
-    if bytes.is_empty() {
+    let has_hash = matches!(entry.change, Change::CreateSession { .. })
+        && bytes.0.len() == PASSWORD_HASH_BYTES;
+    if bytes.is_empty() || has_hash {
         Ok(entry)
     } else {
         Err(Malformed)

@@ -2,6 +2,7 @@
 
 use super::identities::sort_as_apache;
 use super::load::Traffic;
+use super::passwords::Password;
 use crate::api::{ConnId, Reading};
 use crate::notice::RefusalReason;
 use crate::request::QueueSize;
@@ -57,7 +58,7 @@ pub(super) struct Connection {
     pub(super) timeout_ms: i32,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(super) enum Phase {
     /// No connect request has arrived. The connection is closed at `until`.
     Handshake {
@@ -71,16 +72,28 @@ pub(super) enum Phase {
 }
 
 /// A session that is being created or resumed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Opening {
     pub(super) session: SessionId,
     pub(super) timeout_ms: i32,
-    /// Whether the session keeps a timeout that this server does not know yet.
-    pub(super) lacks_timeout: bool,
-    /// Whether the session is created, and not resumed.
-    pub(super) is_new: bool,
+    pub(super) stage: Stage,
+    /// The presented password while it is unchecked, and otherwise the session's random one.
+    pub(super) password: Option<Password>,
     /// Whether the answer carries the read-only byte.
     pub(super) read_only: Option<bool>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stage {
+    /// The session is created.
+    New,
+    /// It is resumed, and the client has not been shown to own it.
+    Unchecked {
+        /// Whether the session keeps the timeout with which it was created.
+        keeps_timeout: bool,
+    },
+    /// It is resumed with the right password.
+    Checked,
 }
 
 impl Connection {

@@ -1,8 +1,8 @@
 //! Client connections, up to the point where a request is decoded and passed to `order`.
 //!
-//! `frames.rs` decodes requests, `handshake.rs` opens and resumes sessions, `authentication.rs`
-//! checks credentials, `throttle/` delays requests under load, and `sessions.rs` tracks local
-//! sessions and session activity.
+//! `frames.rs` decodes requests, `handshake.rs` opens and resumes sessions, `passwords.rs` has
+//! their passwords, `authentication.rs` checks credentials, `throttle/` delays requests under load,
+//! and `sessions.rs` tracks local sessions and session activity.
 
 mod admission;
 mod authentication;
@@ -18,6 +18,7 @@ mod kerberos;
 mod lengthened;
 mod load;
 mod memory;
+mod passwords;
 mod service;
 mod sessions;
 mod spare;
@@ -25,6 +26,7 @@ mod throttle;
 
 pub(crate) use frames::{Frame, Stream};
 pub(crate) use handshake::HandshakeState;
+pub(crate) use passwords::Passwords;
 
 use crate::api::{Config, ConnId};
 use crate::budget::MemoryBudget;
@@ -50,7 +52,7 @@ use intake::Intake;
 use lengthened::Lengthened;
 use rand_chacha::ChaCha8Rng;
 use service::Service;
-use session::{IdGenerator, LocalTable, SessionSecrets, Touches};
+use session::{IdGenerator, LocalTable, PasswordHash, Touches};
 use spare::SpareConnections;
 use throttle::{Bucket, ReadRounds, ThrottleQueue};
 use zk_proto::{OpCode, RequestHeader};
@@ -76,7 +78,7 @@ pub(crate) struct Clients {
     read_rounds: ReadRounds,
     connect_tokens: Option<Bucket>,
     authenticator: Authenticator,
-    secrets: SessionSecrets,
+    passwords: Passwords,
     /// Only in replays: the digest ids of each connection's next auth packets.
     digests: BTreeMap<ConnId, VecDeque<String>>,
     certificates: CertificateRules,
@@ -114,15 +116,21 @@ pub(crate) enum Effect {
     /// Fail a request that was throttled for too long. The last fields are its length and arrival
     /// time.
     RefuseThrottled(ConnId, RequestHeader, OpCode, usize, Instant),
-    /// Create a global session with this timeout in milliseconds.
-    OpenSession(ConnId, Arc<[Identity]>, SessionId, i32),
+    /// Create a global session with this timeout in milliseconds, and the hash of its password.
+    OpenSession(
+        ConnId,
+        Arc<[Identity]>,
+        SessionId,
+        i32,
+        Option<PasswordHash>,
+    ),
+    /// Catch up with the leader, because this server does not know the session to resume.
+    CatchUp(ConnId),
     /// Ask the leader to revalidate a session, with this timeout in milliseconds.
     ResumeSession(ConnId, SessionId, i32, Scope),
     /// Delay a connection's reads until this zxid is applied.
     AwaitWrites(ConnId, Zxid),
-    /// Repeat the connection's handshake once this zxid is applied.
-    AwaitCreation(ConnId, Zxid),
-    /// Report the session as expired, once this zxid is applied and the leader is confirmed.
+    /// Call [`Clients::on_expired`] once this zxid is applied and the leader is confirmed.
     ConfirmExpiry(ConnId, Zxid),
     /// Send this successful connect response, which grants this timeout in milliseconds.
     AcceptSession(ConnId, Vec<u8>, i32),
@@ -135,6 +143,7 @@ pub(crate) enum Effect {
 pub(crate) struct Randomness {
     pub(crate) ids: IdGenerator,
     pub(crate) nonces: ChaCha8Rng,
+    pub(crate) passwords: Passwords,
 }
 
 impl Clients {
@@ -162,7 +171,7 @@ impl Clients {
             read_rounds: ReadRounds::new(settings.linearizable_reads),
             connect_tokens: limits.map(|limits| Bucket::new(limits, now)),
             authenticator: Authenticator::new(config.auth.clone()),
-            secrets: settings.session_secrets.clone(),
+            passwords: random.passwords,
             digests: BTreeMap::new(),
             certificates: settings.certificates.clone(),
             kerberos: settings.kerberos.clone(),
@@ -191,6 +200,11 @@ impl Clients {
 
     pub(crate) fn poll_effect(&mut self) -> Option<Effect> {
         self.effects.pop_front()
+    }
+
+    /// For replays.
+    pub(crate) fn recorded_hashes(&mut self) -> &mut passwords::RecordedHashes {
+        self.passwords.recorded()
     }
 
     pub(crate) fn on_encrypted(&mut self, conn: ConnId) {

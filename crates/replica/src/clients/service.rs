@@ -9,6 +9,7 @@ use super::connection::{Connection, Phase};
 use super::{Clients, Stream};
 use crate::report::Mode;
 use crate::rules::ReadOnlyMode;
+use alloc::boxed::Box;
 use core::time::Duration;
 use session::{LocalTable, Sessions};
 use zab_core::Role;
@@ -31,7 +32,7 @@ pub(super) enum Service {
         until: Instant,
     },
     /// Clients that only read, with these sessions.
-    ReadOnly(LocalTable),
+    ReadOnly(Box<LocalTable>),
 }
 
 impl Service {
@@ -127,7 +128,7 @@ impl Clients {
             return;
         }
         if has_data() {
-            self.service = Service::ReadOnly(LocalTable::new(self.config.tick, now));
+            self.service = Service::ReadOnly(Box::new(LocalTable::new(self.config.tick, now)));
         } else {
             self.wait_for_a_quorum(now);
         }

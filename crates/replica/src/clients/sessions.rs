@@ -115,7 +115,8 @@ impl Clients {
         self.touches.touch(session);
         let identities = &connection.identities;
         let tag = RequestTag::NONE;
-        let request = ForwardedRequest::opening(tag, identities, session, timeout_ms);
+        let hash = self.locals.password_hash(session);
+        let request = ForwardedRequest::opening(tag, identities, session, timeout_ms, hash);
         Some(ToLeader::Request(request))
     }
 

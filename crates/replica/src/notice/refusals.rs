@@ -115,8 +115,8 @@ impl fmt::Display for RefusalReason {
             ),
             RefusalReason::SessionPassword => f.write_str(
                 "its session password is wrong, so it was told that the session has expired; if \
-                 vivarium.sessionSecretsFile has changed, check that all servers accept the same \
-                 secrets",
+                 the session has no random password and vivarium.sessionSecretsFile has changed, \
+                 check that all servers accept the same secrets",
             ),
             RefusalReason::ReadOnly => f.write_str(
                 "this server has no quorum, so it serves only reads, and only to clients that \

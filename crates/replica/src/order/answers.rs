@@ -49,19 +49,13 @@ impl Order {
         self.deliver_deferred(view);
     }
 
-    /// Repeats a connection's handshake once `after` is applied.
-    pub(crate) fn reopen_after(&mut self, conn: ConnId, after: Zxid, view: &mut View<'_>) {
-        self.defer_handshake(after, Deferred::Created(conn));
-        self.deliver_deferred(view);
-    }
-
     /// Clients keep reconnecting while a full disk holds up the queue, so it drops closed
     /// connections before it grows.
     fn defer_handshake(&mut self, after: Zxid, outcome: Deferred) {
         let deferred = &mut self.outcomes.deferred;
         if deferred.len() == deferred.capacity() {
             deferred.retain(|(_, outcome)| match outcome {
-                Deferred::Reads(conn) | Deferred::Created(conn) | Deferred::Expired(conn) => {
+                Deferred::Reads(conn) | Deferred::Expired(conn) => {
                     self.pipelines.get(*conn).is_some()
                 }
                 Deferred::Refusal(..) | Deferred::Rejoined(_) => true,
@@ -173,9 +167,9 @@ impl Order {
     fn can_deliver(&self, outcome: &Deferred, has_later_record: bool) -> bool {
         let is_confirmed = has_later_record || !self.has_peers;
         match outcome {
-            Deferred::Reads(_)
-            | Deferred::Created(_)
-            | Deferred::Refusal(_, Refusal::Error(ErrorCode::SessionMoved)) => true,
+            Deferred::Reads(_) | Deferred::Refusal(_, Refusal::Error(ErrorCode::SessionMoved)) => {
+                true
+            }
             Deferred::Refusal(tag, _) => {
                 let is_abandoned = || self.outcomes.conn_of(*tag).is_none();
                 mutant!("refusal-by-a-deposed-leader", is_confirmed = true);
@@ -194,7 +188,7 @@ impl Order {
         match outcome {
             // The release repeats the handshake. Acting on the earlier verdict too could close the
             // connection in the same step, and leave the new request without one.
-            Deferred::Expired(conn) | Deferred::Created(conn) if is_held(conn) => {}
+            Deferred::Expired(conn) if is_held(conn) => {}
             // An earlier write of the connection will be resubmitted, so this one must be decided
             // again after it.
             Deferred::Refusal(tag, refusal)
@@ -208,7 +202,6 @@ impl Order {
             }
             Deferred::Refusal(tag, refusal) => self.answer_refused(tag, &refusal, view),
             Deferred::Expired(conn) => self.effects.push_back(Effect::Expired(conn)),
-            Deferred::Created(conn) => self.effects.push_back(Effect::Reopen(conn)),
             Deferred::Rejoined(tag) => self.on_confirmed(tag, view),
             Deferred::Reads(conn) => {
                 if let Some(pipeline) = self.pipelines.get_mut(conn) {

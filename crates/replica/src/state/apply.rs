@@ -11,6 +11,7 @@ use alloc::borrow::Cow;
 use alloc::string::ToString;
 use alloc::vec::Vec;
 use core::cell::LazyCell;
+use session::PasswordHash;
 use watch::WatchTable;
 use zab_core::Role;
 use zk_proto::{EventKind, KeeperState, WatcherEvent};
@@ -52,12 +53,13 @@ impl State {
         &mut self,
         header: &TxnHeader,
         txn: &'t Txn,
+        hash: Option<PasswordHash>,
         identities: impl Fn(ConnId) -> &'i [Identity],
     ) -> Applied<'t> {
         let applied = self.change(header.zxid, identities, |tree, changed| {
             tree.apply(header, txn, changed)
         });
-        self.finish_transaction(header, txn);
+        self.finish_transaction(header, txn, hash);
         applied
     }
 
@@ -78,7 +80,7 @@ impl State {
                 tree.apply_step(header, txn, progress, changed)
             }) {
                 self.partial_after = None;
-                self.finish_transaction(header, txn);
+                self.finish_transaction(header, txn, None);
                 return true;
             }
             let is_spent = self.work >= budget;
@@ -94,7 +96,7 @@ impl State {
     }
 
     #[inline]
-    fn finish_transaction(&mut self, header: &TxnHeader, txn: &Txn) {
+    fn finish_transaction(&mut self, header: &TxnHeader, txn: &Txn, hash: Option<PasswordHash>) {
         assert_eq!(
             header.zxid, self.replicated.applied,
             "a transaction has its record's zxid"
@@ -111,7 +113,8 @@ impl State {
                 self.emit(Output::Notice(Notice::QuotaPassed(passed)));
             }
         }
-        update_sessions(&mut self.replicated.sessions, header, txn);
+        update_sessions(&mut self.replicated.sessions, header, txn, hash);
+        self.replicated.update_passwords(header, txn, hash);
         self.replicated.history.on_applied(header, txn);
         if header.zxid.0.is_multiple_of(DIGEST_INTERVAL) {
             let digest = self.replicated.tree.digest();

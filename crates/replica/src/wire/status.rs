@@ -18,6 +18,8 @@ pub(crate) struct Message {
     pub(crate) rows: Vec<Row>,
     #[serde(with = "wire::list")]
     pub(crate) loads: Vec<ServerLoad>,
+    /// In a table: whether the leader gives new sessions random passwords.
+    pub(crate) has_random_passwords: bool,
 }
 
 /// One connected server. New fields go at the end.
@@ -29,6 +31,8 @@ pub(crate) struct Row {
     pub(crate) lag: Option<u64>,
     #[serde(with = "wire::optional")]
     pub(crate) status: Option<MemberStatus>,
+    /// Whether the server has stated, along with its status, that it knows random passwords.
+    pub(crate) knows_random_passwords: bool,
 }
 
 impl Row {
@@ -40,6 +44,7 @@ impl Row {
             zxid: None,
             lag: None,
             status: None,
+            knows_random_passwords: false,
         }
     }
 }
@@ -59,6 +64,7 @@ impl Message {
         let outline = |row: &Row| (row.id, row.role, row.status.is_some());
         let rows = self.rows.iter().map(outline);
         (self.wants_load, self.loads.len()) == (other.wants_load, other.loads.len())
+            && self.has_random_passwords == other.has_random_passwords
             && rows.eq(other.rows.iter().map(outline))
     }
 
@@ -70,6 +76,7 @@ impl Message {
             wants_load,
             rows: self.rows.clone(),
             loads: loads.unwrap_or_default(),
+            has_random_passwords: self.has_random_passwords,
         }
     }
 }

@@ -117,7 +117,7 @@ fn requests_of_clients() {
         write(OpCode::SetData, false),
         "00 ac 02 0e 01 12 0a 01 02 69 70 01 31 02 fe ff",
     );
-    let opening = ForwardedRequest::opening(TAG, &Arc::from([]), SESSION, 4_000);
+    let opening = ForwardedRequest::opening(TAG, &Arc::from([]), SESSION, 4_000, None);
     assert_request(
         ToLeader::Request(opening),
         "00 ac 02 0e 00 00 13 00 04 00 00 0f a0",
@@ -349,21 +349,35 @@ fn status() {
         zxid: Some(ZXID),
         lag: Some(3),
         status: Some(status),
+        knows_random_passwords: true,
     };
     let message = Status {
         is_first: true,
         wants_load: false,
         rows: vec![row, Row::new(ServerId(5), MemberRole::Observer)],
         loads: vec![ServerLoad::new(SERVER, Vec::new(), &[], 1, &|_| {})],
+        has_random_passwords: true,
     };
-    let hex = "7e 01 00 02 \
+    let released = "7e 01 00 02 \
                20 04 05 01 82 80 80 80 10 01 03 01 \
                14 01 76 01 01 02 03 04 05 06 07 08 09 0a 0b 0c 01 0d 0e 01 0f \
                05 05 06 00 00 00 \
                01 04 04 00 00 00";
-    assert_eq!(message.encode()[..], bytes(hex)[..]);
-    let Some(Inbound::Status(read)) = read(Direction::Through, hex) else {
-        panic!("it is no status");
+    // Each row and the message have gained a last byte, which 0.1.12 skips.
+    let hex = |flag| {
+        format!(
+            "7e 01 00 02 \
+             21 04 05 01 82 80 80 80 10 01 03 01 \
+             14 01 76 01 01 02 03 04 05 06 07 08 09 0a 0b 0c 01 0d 0e 01 0f {flag} \
+             06 05 06 00 00 00 00 \
+             01 04 04 00 00 00 {flag}"
+        )
     };
-    assert_eq!(read.encode()[..], bytes(hex)[..]);
+    assert_eq!(message.encode()[..], bytes(&hex("01"))[..]);
+    for (sent, expected) in [(&*hex("01"), hex("01")), (released, hex("00"))] {
+        let Some(Inbound::Status(read)) = read(Direction::Through, sent) else {
+            panic!("it is no status");
+        };
+        assert_eq!(read.encode()[..], bytes(&expected)[..]);
+    }
 }

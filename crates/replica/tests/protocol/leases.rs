@@ -328,7 +328,7 @@ fn a_server_that_is_starting_holds_its_first_client() {
 }
 
 #[test]
-pub(crate) fn a_server_that_never_catches_up_shortens_no_timeout() {
+fn a_server_that_never_catches_up_shortens_no_timeout() {
     let mut ensemble = Ensemble::start_with(3, NO_SNAPSHOTS, 1, |config| {
         config.session_timeout_min = 2 * TICK;
     });
@@ -350,11 +350,12 @@ fn an_abandoned_handshake_at_a_lagging_server_does_not_take_the_session_back() {
     let client = connect(&mut ensemble, leader);
     let request = connect_request(client.session, &client.password);
     let (abandoned, _) = ensemble.handshake(lagging, &request);
+    ensemble.disconnect(lagging, abandoned);
     let (current, response) = ensemble.handshake(leader, &request);
     assert!(Client::from_response(current, &response).is_some());
     ensemble.set_hung(None);
     ensemble.advance(TICK);
-    assert!(!ensemble.is_open(lagging, abandoned));
+    assert_eq!(ensemble.sent(lagging, abandoned), b"");
     assert!(ensemble.is_open(leader, current));
 }
 

@@ -2,8 +2,8 @@
 //! reaches. Run it with `cargo xtask test -p replica --test protocol --only mutants`.
 
 use crate::{
-    apache_checks, edited_lists, ensemble, growing, holding, leases, memory, own_line, refusals,
-    reserves, restored_volumes, stale_members, turns, undo_window, watch_replay,
+    apache_checks, edited_lists, ensemble, growing, holding, leases, memory, own_line, passwords,
+    refusals, reserves, restored_volumes, stale_members, turns, undo_window, watch_replay,
 };
 use std::panic::catch_unwind;
 
@@ -29,8 +29,32 @@ const KILLERS: &[(&str, fn())] = &[
         apache_checks::servers_that_are_ahead_of_the_import_do_not_join_it,
     ),
     (
-        "resumed-session-is-shortened",
-        leases::a_server_that_never_catches_up_shortens_no_timeout,
+        "derived-password-opens-any-session",
+        passwords::a_standalone_server_issues_random_passwords_also_on_released_data,
+    ),
+    (
+        "snapshot-forgets-the-passwords",
+        passwords::a_hash_is_in_the_snapshot_that_a_server_loads_or_is_sent,
+    ),
+    (
+        "absent-member-counts-as-upgraded",
+        passwords::an_absent_member_delays_the_switch_and_does_not_undo_it,
+    ),
+    (
+        "password-switch-not-logged",
+        passwords::an_absent_member_delays_the_switch_and_does_not_undo_it,
+    ),
+    (
+        "unknown-session-counts-as-expired",
+        passwords::a_lagging_server_catches_up_before_it_checks_a_password,
+    ),
+    (
+        "unknown-session-needs-no-password",
+        passwords::a_lagging_server_catches_up_before_it_checks_a_password,
+    ),
+    (
+        "read-only-server-reports-expiry",
+        passwords::a_read_only_server_reports_no_expiry_of_a_session_that_it_has_missed,
     ),
     (
         "resumed-timeout-is-negotiated",

@@ -166,9 +166,11 @@ fn a_read_only_session_resumes_only_with_its_password() {
     );
     let before = survivor.ensemble.is_open(survivor.index, client.conn);
     assert!(!before, "the connection before is closed");
+    let mut ended = survivor.connect_read_only();
+    survivor.ask(&mut ended, &Request::Write(zk_types::Op::CloseSession));
     for (session, password) in [
         (client.session, vec![7; 16]),
-        (SessionId(77), client.password.clone()),
+        (ended.session, ended.password),
     ] {
         let outsider = ConnectRequest {
             session,
@@ -287,7 +289,8 @@ fn refusals_without_a_quorum_name_read_only_mode() {
     let (earlier, password) = survivor.earlier_session.clone();
     for (session, text) in [
         (earlier, "cannot resume a session"),
-        (SessionId(77), "password is wrong"),
+        (SessionId(77), "cannot resume a session"),
+        (survivor.connect_read_only().session, "password is wrong"),
     ] {
         survivor.handshake(ConnectRequest {
             session,

@@ -1,4 +1,4 @@
-//! Session passwords that are derived from secrets.
+//! Session passwords that an earlier release has derived from secrets.
 
 use crate::support::*;
 use replica::{LocalSessions, ReadOnlyMode, SessionSecret, SessionSecrets, Settings};
@@ -46,7 +46,7 @@ fn a_session_cannot_be_taken_over_with_its_id_alone() {
     for local in [LocalSessions::Never, LocalSessions::UntilEphemeral] {
         let mut settings = Settings::from(config());
         settings.config.sessions.local = local;
-        settings.session_secrets = secrets(&[1]);
+        (settings.session_secrets, settings.random_passwords) = (secrets(&[1]), false);
         let mut server = Standalone::start_on(MemoryDisk::default(), settings);
         let owner = server.connect();
         let guess = secrets(&[0]).issue(owner.session);
@@ -59,6 +59,9 @@ fn a_session_cannot_be_taken_over_with_its_id_alone() {
 #[test]
 fn a_session_survives_two_changes_of_the_secret() {
     let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
+    ensemble.set_earlier_release(0, true);
+    restart(&mut ensemble, 0, &[0]);
+    ensemble.set_earlier_release(0, false);
     let mut client = handshake(&mut ensemble, 0, SessionId::NONE, &[0; 16]).expect("a session");
     let session = client.session;
     for (old, new) in [(0, 1), (1, 2)] {
@@ -85,6 +88,7 @@ fn a_read_only_session_needs_its_password_too() {
     let mut ensemble = Ensemble::start_with(3, NO_SNAPSHOTS, 1, |config| {
         config.sessions.read_only = ReadOnlyMode::On;
     });
+    ensemble.set_earlier_release(0, true);
     restart(&mut ensemble, 0, &[1]);
     ensemble.stop_server(1);
     ensemble.stop_server(2);

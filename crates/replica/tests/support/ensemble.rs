@@ -54,6 +54,7 @@ struct Server {
     config: Config,
     peer_auth: PeerAuthRules,
     session_secrets: replica::SessionSecrets,
+    is_earlier_release: bool,
     principal: String,
     has_masters: bool,
     holds_connections: bool,
@@ -120,7 +121,7 @@ impl Ensemble {
         Ensemble::build(voters, observers, storage, seed, |_| ())
     }
 
-    fn build(
+    pub(crate) fn build(
         voters: usize,
         observers: usize,
         storage: Storage,
@@ -173,7 +174,8 @@ impl Ensemble {
                 ..config()
             },
             peer_auth: PeerAuthRules::default(),
-            session_secrets: replica::SessionSecrets::default(),
+            session_secrets: replica::SessionSecrets::apache(),
+            is_earlier_release: false,
             principal: format!("zkquorum/host{index}@R"),
             has_masters: false,
             holds_connections: true,
@@ -327,6 +329,7 @@ impl Ensemble {
         let mut settings = Settings::from(server.config.clone());
         settings.peer_auth = server.peer_auth.clone();
         settings.session_secrets = server.session_secrets.clone();
+        settings.random_passwords = !server.is_earlier_release;
         if !server.members.is_empty() {
             settings.config.members.clear();
             settings.members = server.members.clone();
@@ -415,10 +418,6 @@ impl Ensemble {
     /// A server's peer authentication, from its next start on.
     pub(crate) fn set_peer_auth(&mut self, index: usize, rules: PeerAuthRules) {
         self.servers[index].peer_auth = rules;
-    }
-
-    pub(crate) fn set_session_secrets(&mut self, index: usize, secrets: replica::SessionSecrets) {
-        self.servers[index].session_secrets = secrets;
     }
 
     /// Changes a server's Kerberos principal immediately.

@@ -165,6 +165,9 @@ pub struct EnsembleReport {
     /// Servers of earlier releases send none.
     #[serde(with = "wire::optional")]
     pub availability: Option<Availability>,
+    /// How many global sessions have a password that is derived from their ID, and not random.
+    /// Servers of earlier releases count none.
+    pub derived_passwords: u64,
 }
 
 impl EnsembleReport {
@@ -176,6 +179,7 @@ impl EnsembleReport {
             memory_shortage: None,
             undo_reach_seconds: None,
             availability: None,
+            derived_passwords: 0,
         }
     }
 

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 use wal_fs::FileDisk;
 use xxhash_rust::xxh3::xxh3_64;
-use zk_types::Zxid;
+use zk_types::{SessionId, Txn, Zxid};
 use znode_tree::TreeConfig;
 
 /// A transaction. Time comes first, because both products use the same zxids after a rollback.
@@ -202,7 +202,11 @@ impl Own {
         let (config, mut logged) = (TreeConfig::new(rand::random()), None);
         // No state has this zxid, so nothing is applied, and the outcome lists the ranges.
         let scanned = Replayed::read(disk, &config, Moment::Zxid(Zxid::ZERO), &mut |record| {
-            logged = logged.max(transaction_of(record).map(|(header, _)| header.time.0));
+            // A leader logs its switch to random passwords even if no client has ever come.
+            let used = transaction_of(record).filter(|(header, txn)| {
+                header.session != SessionId::NONE || !matches!(txn, Txn::Error(_))
+            });
+            logged = logged.max(used.map(|(header, _)| header.time.0));
         });
         let ranges = match scanned {
             Err(ReadStateError::Empty) => Vec::new(),

@@ -23,6 +23,8 @@ pub(super) struct Row {
     pub(super) memory_shortage: Option<MemoryShortage>,
     /// Known only for a server that was asked directly.
     pub(super) undo_reach_seconds: Option<u64>,
+    /// The sessions without a random password. Known only for a server that was asked directly.
+    pub(super) derived_passwords: Option<u64>,
     /// Empty unless the server was asked directly.
     pub(super) availability: Availability,
 }
@@ -60,6 +62,7 @@ impl Row {
             history_id: report.and_then(history_id),
             memory_shortage: report.and_then(|report| report.memory_shortage.clone()),
             undo_reach_seconds: report.and_then(|report| report.undo_reach_seconds),
+            derived_passwords: report.map(|report| report.derived_passwords),
             availability,
         }
     }
@@ -98,6 +101,7 @@ impl Row {
             behind: member.lag,
             memory_shortage: report.memory_shortage.clone(),
             undo_reach_seconds: None,
+            derived_passwords: None,
             availability: Availability::default(),
         }
     }
@@ -216,6 +220,7 @@ pub(super) fn as_json(rows: &[Row], tls: bool) -> String {
                 "incomplete_restores": status.incomplete_restores,
                 "memory_shortage": row.memory_shortage,
                 "undo_reach_seconds": row.undo_reach_seconds,
+                "derived_passwords": row.derived_passwords,
                 "reason": reason,
                 "spare_voters": row.availability.spare_voters,
                 "small_voters": row.availability.small_voters,

@@ -56,7 +56,7 @@ pub(super) const SECURITY: Topic = Topic {
             "vivarium.sessionSecretsFile",
             Reads::Strictly,
             "none",
-            "File of [secrets for session passwords](security.md#session-passwords), one per line.",
+            "File of secrets, one per line, for [sessions without a random password](security.md#older-sessions).",
         ),
         property(
             "authProvider.*",

@@ -1,6 +1,6 @@
 //! Clients that send valid frames but misuse them: they write after closing their session, use a
-//! session on two connections, come from another ensemble, or exceed limits. They never reconnect,
-//! however long a reply takes.
+//! session on two connections, guess passwords, come from another ensemble, or exceed limits. They
+//! never reconnect, however long a reply takes.
 
 mod limits;
 
@@ -18,6 +18,7 @@ use sim_script::draws::Stream;
 use sim_script::fault::StormKind;
 use sim_script::settings::Settings;
 use std::collections::BTreeMap;
+use zk_types::SessionId;
 
 /// The xid of the first write after a session has moved.
 const MOVED_XID: i32 = 1_000;
@@ -45,6 +46,10 @@ enum Behaviour {
     LateWriter,
     /// Has seen a later zxid than any server, like a client that outlived a rebuilt ensemble.
     Ahead,
+    /// Opens a session, to learn the ids of the sessions before it.
+    Guesser,
+    /// Resumes a session with the password that follows from its id.
+    Guess,
     Limit(LimitTest),
 }
 
@@ -67,6 +72,8 @@ pub(crate) struct MisbehavingClients {
     clients: BTreeMap<ConnNumber, Client>,
     storms: u64,
     has_filled_memory: bool,
+    /// Whether every guess must fail. Apache's sessions would really be taken over.
+    guesses: bool,
     /// The sessions that moved to another server, for the final checks.
     pub(crate) moves: Vec<Move>,
 }
@@ -79,12 +86,13 @@ impl MisbehavingClients {
             clients: BTreeMap::new(),
             storms: 0,
             has_filled_memory: false,
+            guesses: settings.random_passwords && settings.migration.is_none(),
             moves: Vec::new(),
         }
     }
 
     /// Connects one client that misuses its session, and sometimes one that is ahead of the
-    /// servers.
+    /// servers or guesses passwords.
     pub(crate) fn launch(&mut self, seed: u64, net: &mut Net) {
         let mut rng = Rng::new(seed, Stream::Action, 1);
         let server = rng.index(self.servers);
@@ -101,6 +109,10 @@ impl MisbehavingClients {
                 ..Session::default()
             };
             self.dial(server, Behaviour::Ahead, session, rng, net);
+        }
+        let mut rng = Rng::new(seed, Stream::Action, 7);
+        if self.guesses && rng.percent(30) {
+            self.dial(server, Behaviour::Guesser, Session::default(), rng, net);
         }
     }
 
@@ -271,6 +283,21 @@ impl MisbehavingClients {
                 session.last_xid = MOVED_XID - 1;
                 self.dial(to, Behaviour::NewOwner(conn), session, rng, cx.net);
             }
+            Behaviour::Guesser => {
+                // Its own session is the likeliest to be unknown to a server that lags.
+                for id in [
+                    session.id,
+                    session.id.wrapping_sub(1 + i64::from(rng.percent(50))),
+                ] {
+                    let guess = Session {
+                        id,
+                        password: session::password(SessionId(id)),
+                        ..Session::default()
+                    };
+                    let to = rng.index(self.servers);
+                    self.dial(to, Behaviour::Guess, guess, rng.clone(), cx.net);
+                }
+            }
             Behaviour::NewOwner(old) => {
                 if let Some(from) = self.clients.get(&old).map(|client| client.server) {
                     self.moves.push(Move {
@@ -287,6 +314,7 @@ impl MisbehavingClients {
             Behaviour::WriteAfterClose
             | Behaviour::Silent
             | Behaviour::Ahead
+            | Behaviour::Guess
             | Behaviour::Watcher { .. }
             | Behaviour::Pipeline(_)
             | Behaviour::Limit(_) => {}
@@ -318,7 +346,11 @@ impl Behaviour {
             Behaviour::NewOwner(_) => vec![write(1, PERSISTENT)],
             Behaviour::Ahead => vec![exists("/", false)],
             Behaviour::Limit(test) => test.requests(&format!("/raw-{conn}"), settings),
-            Behaviour::Silent | Behaviour::OldOwner | Behaviour::LateWriter => Vec::new(),
+            Behaviour::Silent
+            | Behaviour::OldOwner
+            | Behaviour::LateWriter
+            | Behaviour::Guesser
+            | Behaviour::Guess => Vec::new(),
         }
     }
 }

@@ -52,6 +52,7 @@ impl Default for Settings {
             read_only: ReadOnly::Off,
             holding: super::Rollout::Nowhere,
             holds_first_clients: false,
+            random_passwords: false,
             status_sharing: 0,
             has_console: false,
             linearizable_reads: false,

@@ -189,6 +189,7 @@ impl Settings {
             read_only: clients::read_only(seed, servers),
             holding: clients::holding(seed),
             holds_first_clients: true,
+            random_passwords: true,
             status_sharing: u16::MAX,
             has_console: clients::has_console(seed, profile),
             linearizable_reads: clients::linearizable_reads(seed, servers),

@@ -22,6 +22,7 @@ impl Settings {
             applies_ahead: true,
             holding: Rollout::Everywhere,
             holds_first_clients: true,
+            random_passwords: true,
             status_sharing: u16::MAX,
             digests: Rollout::Everywhere,
             scrub_interval: Some(tick.saturating_mul(SCRUB_TICKS)),

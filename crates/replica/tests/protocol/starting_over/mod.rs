@@ -188,6 +188,8 @@ fn migration(reached: &[usize]) -> Story {
         ensemble.advance(TICK / 5);
         ensemble.send_from_old_leader(server, &old);
     }
+    // The session is Apache's now.
+    story.visitor.password = session::password(story.visitor.session).to_vec();
     let Client {
         session, password, ..
     } = &story.visitor;

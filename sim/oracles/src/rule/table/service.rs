@@ -141,8 +141,8 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "a session gets the requested timeout, clamped to the limits; only delays between servers lengthen it; in an ensemble, it never changes"
             "every new session; misbehaving clients request any value";
         SessionPassword E10 History "session password"
-            "resuming a session requires its password"
-            "every resumed session; misbehaving clients change one byte";
+            "resuming a session requires its password, which does not follow from its ID"
+            "every resumed session; misbehaving clients change one byte, or compute Apache's password";
         SessionResumed E11 History "session resumed"
             "a client can resume a session that is still open"
             "every handshake that resumes a global session";

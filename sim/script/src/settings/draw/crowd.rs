@@ -32,6 +32,7 @@ pub(super) fn settings(seed: u64, has_defaults: bool) -> Settings {
         applies_ahead: rng.percent(70),
         holding: Rollout::Everywhere,
         holds_first_clients: true,
+        random_passwords: true,
         digests: Rollout::Everywhere,
         status_sharing: u16::MAX,
         linearizable_reads: clients::linearizable_reads(seed, servers),

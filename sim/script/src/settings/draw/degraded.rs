@@ -34,6 +34,7 @@ pub(super) fn settings(seed: u64, has_defaults: bool) -> Settings {
         applies_ahead: true,
         holding: Rollout::Everywhere,
         holds_first_clients: true,
+        random_passwords: true,
         digests: Rollout::Everywhere,
         status_sharing: u16::MAX,
         locality: rng.pick(&[Locality::Global, Locality::Global, Locality::UntilEphemeral]),

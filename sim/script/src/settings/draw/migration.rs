@@ -63,6 +63,7 @@ pub(super) fn settings(seed: u64) -> Settings {
         session_timeout: (tick * if is_fault_free { 12 } else { 4 }, tick * 20),
         holding: lite.holding,
         holds_first_clients: true,
+        random_passwords: true,
         status_sharing: lite.status_sharing,
         linearizable_reads: lite.linearizable_reads,
         digests: lite.digests,

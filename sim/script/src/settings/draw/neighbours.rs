@@ -34,6 +34,7 @@ pub(super) fn settings(seed: u64, has_defaults: bool) -> Settings {
         applies_ahead: rng.percent(50),
         holding: rollout,
         holds_first_clients: true,
+        random_passwords: true,
         digests: rollout,
         segment_bytes: 8 << 10,
         ..Settings::default()

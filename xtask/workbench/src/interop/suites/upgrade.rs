@@ -1,7 +1,8 @@
 //! Upgrades three servers from each release to this build, while clients write.
 //!
 //! From the latest release, the upgrade is rolling: each version leads the other at some point, and
-//! readmits a server of the other whose disk was replaced. From an older one, all servers stop.
+//! readmits a server of the other whose disk was replaced. That runs with and without a file of
+//! session secrets. From an older release, all servers stop.
 
 use super::super::Against;
 use super::super::report::Report;
@@ -42,13 +43,12 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
     }
     if let Some(path) = std::env::var_os("RELEASED") {
         let released = std::path::absolute(path)?;
-        return upgrade_from(released, "RELEASED", Rollout::one_at_a_time, report);
+        return roll_from(released, "RELEASED", report);
     }
-    let older = OLDER_RELEASES.map(|commit| (commit, Rollout::all_at_once as Plan));
-    let latest = (LATEST_RELEASE, Rollout::one_at_a_time as Plan);
-    for (commit, plan) in older.into_iter().chain([latest]) {
+    for commit in OLDER_RELEASES.into_iter().chain([LATEST_RELEASE]) {
         match build_release(commit)? {
-            Some(released) => upgrade_from(released, commit, plan, report)?,
+            Some(released) if commit == LATEST_RELEASE => roll_from(released, commit, report)?,
+            Some(released) => upgrade_from(released, commit, Rollout::all_at_once, "", report)?,
             None => report.skipped(&format!(
                 "git does not have the commit {commit}: name its program in RELEASED"
             )),
@@ -57,12 +57,30 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
     Ok(())
 }
 
-fn upgrade_from(released: PathBuf, release: &str, plan: Plan, report: &mut Report) -> Result<()> {
+fn roll_from(released: PathBuf, release: &str, report: &mut Report) -> Result<()> {
+    let plan = Rollout::one_at_a_time;
+    upgrade_from(released.clone(), release, plan, "", report)?;
+    let secrets = target().join("ensembles/upgrade-session-secrets");
+    fs::write(&secrets, "a secret for this test alone\n")?;
+    let line = format!("vivarium.sessionSecretsFile={}\n", secrets.display());
+    let name = format!("{release}-with-secrets");
+    upgrade_from(released, &name, plan, &line, report)
+}
+
+/// `lines` are added to each `zoo.cfg`.
+fn upgrade_from(
+    released: PathBuf,
+    release: &str,
+    plan: Plan,
+    lines: &str,
+    report: &mut Report,
+) -> Result<()> {
+    let lines = [CONFIG_LINES, lines].concat();
     println!("        from {release}");
     let name = format!("upgrade-{release}");
     let parent = target().join("ensembles");
     let mut rollout = Rollout {
-        ensemble: Ensemble::prepare_binary(released, &parent, &name, SERVERS, CONFIG_LINES)?,
+        ensemble: Ensemble::prepare_binary(released, &parent, &name, SERVERS, &lines)?,
         new_program: binary()?,
         upgraded: BTreeSet::new(),
         steps: Vec::new(),
@@ -191,7 +209,9 @@ impl Rollout {
         // An old leader of two new followers.
         self.elect(second)?;
         self.replace_disk(first)?;
-        self.upgrade(second)
+        self.upgrade(second)?;
+        // The sessions of the old release resume after the switch to random passwords.
+        (0..SERVERS).try_for_each(|server| self.restart("restart", server, |_| Ok(())))
     }
 
     fn upgrade(&mut self, server: usize) -> Result<()> {
