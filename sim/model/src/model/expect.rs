@@ -274,8 +274,11 @@ impl Overlay<'_> {
         self.administers(quota::target(path).or(quota::mirrored(path)))?;
         check_version(version, node.aversion)?;
         let version = next_version(node.aversion);
+        // Servers write the usage into a quota's stats node, which changes its length.
+        let usage = self.model.usage_node(path, self.as_of);
+        let shown = usage.as_ref().unwrap_or(node);
+        let answer = Answer::Stat(shown.with_acl(acl.clone(), version).stat());
         let node = node.with_acl(acl.clone(), version);
-        let answer = Answer::Stat(node.stat());
         self.put(path, Some(node));
         let path = path.into();
         Ok((Change::SetAcl { path, acl, version }, answer))
