@@ -215,6 +215,12 @@ impl PeerProof {
         matches!(self.state, Awaiting::Library(_))
     }
 
+    /// After [`PeerStep::Over`]: whether the peer has authenticated. It may skip the exchange unless
+    /// that is [required](PeerAuthRules::required).
+    pub fn has_authenticated(&self) -> bool {
+        !matches!(self.state, Awaiting::FirstPacket)
+    }
+
     /// Processes bytes from the peer. They need not end at a packet boundary.
     pub fn step(&mut self, rules: &PeerAuthRules, bytes: &[u8]) -> PeerStep {
         self.buffer.extend_from_slice(bytes);

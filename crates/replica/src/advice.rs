@@ -109,7 +109,9 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
              if there are other voters, list them as members in `zoo.cfg`, and restart it. If they are gone for good, stop \
              it and run `vivarium refound --accept-data-loss zoo.cfg`, which continues with what it has"
             .into(),
-        Need::Membership => "it follows the ensemble, but is not a member; add it with `vivarium members add`, or stop it".into(),
+        Need::Membership => "it has found the ensemble, but is not a member; add it with `vivarium members add`, or stop it. Until it is \
+             added, it gets no data, unless it authenticates with `quorum.auth.*` or a certificate from the trust store"
+            .into(),
         Need::Listing { servers: refusing } => format!(
             "it is refused by {}, where the log says why. Either another process has this server's `myid`, or the \
              members there do not include it with this address and role. In that case, give all servers the same \

@@ -76,6 +76,12 @@ pub enum Input<'a> {
         /// Where it connected from, if the transport has IP addresses.
         ip: Option<IpAddr>,
     },
+    /// The server on an accepted link has presented a valid certificate. Pass this before the link's
+    /// first bytes. See [`crate::Settings::trusts_peer_certificates`].
+    PeerCertificate {
+        /// The link.
+        link: LinkId,
+    },
     /// An [`Output::PeerDial`] succeeded.
     PeerConnected {
         /// The link.

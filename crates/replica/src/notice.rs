@@ -54,6 +54,12 @@ pub enum Notice {
     Removed,
     /// This server is a member of the ensemble now.
     Admitted,
+    /// This leader has accepted a reconfiguration, and lets its new servers copy the data first.
+    #[non_exhaustive]
+    AwaitingCopy {
+        /// Those servers.
+        servers: Vec<ServerId>,
+    },
     /// A client's connection was refused: the limit for the address or for all clients is reached
     /// ([`crate::Config::connections_per_ip_max`], [`crate::Config::connections_max`]).
     ConnectionRefused {
@@ -304,6 +310,9 @@ impl Notice {
             } => format!("{why}: `vivarium members add` makes it one"),
             Rejection::NotAMember { server, .. } => {
                 format!("{why}: no line `server.{server}` names it here")
+            }
+            Rejection::NotAdded { .. } => {
+                format!("{why}: add it with `vivarium members add`, or stop it")
             }
             Rejection::FormerPeer { .. } => format!(
                 "{why}. If it is one, list all members here again; otherwise add that server with \

@@ -26,6 +26,11 @@ impl ServerSettings {
                 let client_auth = clients.acceptor().options().client_auth;
                 self.replica.certificates.offered |= client_auth != tls::ClientAuth::None;
             }
+            if let Some(peers) = &self.encryption.peers {
+                // The system's CAs issue certificates to anybody.
+                let has_trust_store = peers.acceptor().options().trust_store.is_some();
+                self.replica.trusts_peer_certificates |= has_trust_store;
+            }
             if let Some(peers) = &mut self.encryption.peers
                 && self.replica.config.reconfig == replica::ReconfigRules::Disabled
             {

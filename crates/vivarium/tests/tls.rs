@@ -135,6 +135,34 @@ fn a_tls_only_server_can_be_reconfigured_and_restarted() {
 }
 
 #[test]
+fn a_server_that_nobody_has_added_serves_only_with_a_certificate_from_the_trust_store() {
+    let shared = TestDir::new();
+    let certs = shared.path().join("certs").display().to_string();
+    assert_eq!(run(&["certs", &certs, "127.0.0.1"]).0, Some(0));
+    let tls = format!(
+        "sslQuorum=true\nssl.quorum.keyStore.location={certs}/127.0.0.1.pem\n\
+         ssl.quorum.trustStore.location={certs}/authority.pem\n"
+    );
+    for (settings, outcome) in [("", "is not a member"), (&*tls, "serves clients")] {
+        let mut lines = String::new();
+        let [mut first, mut second] = [(1, "participant"), (2, "observer")].map(|(id, role)| {
+            let (home, [quorum, election, client]) = (TestDir::new(), free_ports());
+            lines += &format!("server.{id}=127.0.0.1:{quorum}:{election}:{role};127.0.0.1:{client}\n");
+            let data = home.path().display().to_string();
+            fs::write(home.path().join("myid"), id.to_string()).unwrap();
+            let file = home.config(&format!(
+                "dataDir={data}\ntickTime=200\ninitLimit=10\nsyncLimit=10\nadmin.enableServer=false\n\
+                 standaloneEnabled=false\nreconfigEnabled=true\n{settings}{lines}"
+            ));
+            (Process::start(&["serve", &file]), home)
+        });
+        second.0.wait_for_log(outcome);
+        second.0.stop();
+        first.0.stop();
+    }
+}
+
+#[test]
 fn every_tls_failure_has_a_clear_message() {
     let (cert, key) = (store("client.pem"), store("client.key"));
     let known = ["--cert", &cert, "--key", &key];

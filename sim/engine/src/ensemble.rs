@@ -222,6 +222,12 @@ impl Ensemble {
         // A server that crashes in the middle of a step had no chance to close anything.
         let is_open = |conn| step == Step::Alive && host.is_reading(conn);
         self.oracles.check_unauthenticated(server, is_open)?;
+        if let Some(replica) = host.replica().filter(|_| env.settings.feeds_only_members) {
+            let (current, pending) = replica.known_members();
+            let lists = [current].into_iter().chain(pending);
+            self.oracles
+                .set_named(server, lists.chain(replica.requested_members()));
+        }
         let checked = self.hosts[server].check_step(context!(env, self));
         checked.map_err(|violation| self.with_loaded_files(violation))?;
         self.reconfigs.on_step(server, &self.oracles);

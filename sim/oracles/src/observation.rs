@@ -91,6 +91,8 @@ pub struct Limits {
     /// The highest zxid counter of an epoch.
     pub counter_max: u32,
     pub has_observer_masters: bool,
+    /// Whether learners must be members, because none of them authenticates.
+    pub feeds_only_members: bool,
     /// How many observers may receive a snapshot at once.
     pub observer_snapshots: usize,
     pub snapshot_txns: usize,

@@ -26,6 +26,7 @@ impl Notice {
             Notice::LongAnswer { .. }
             | Notice::Members(_)
             | Notice::Admitted
+            | Notice::AwaitingCopy { .. }
             | Notice::SessionsExpired { .. }
             | Notice::SessionEvicted { .. }
             | Notice::ConnectionsKept { .. }

@@ -43,6 +43,11 @@ impl fmt::Display for Notice {
                 "is not a member of the ensemble and rejects clients; add it with `vivarium \
                  members add`, or stop it",
             ),
+            Notice::AwaitingCopy { servers } => write!(
+                f,
+                "delays a reconfiguration until these new servers have copied the data: {}",
+                join(servers.iter(), ", ")
+            ),
             Notice::Admitted => {
                 f.write_str("is now a member of the ensemble, and will serve once it has a leader")
             }

@@ -217,6 +217,30 @@ const KILLERS: &[(&str, fn())] = &[
         stale_members::an_observer_that_only_its_file_lists_serves_until_it_is_removed,
     ),
     (
+        "skipped-exchange-authenticates",
+        crate::joining::only_a_password_or_a_trusted_certificate_lets_a_non_member_copy,
+    ),
+    (
+        "waiting-server-takes-any-address",
+        crate::joining::a_server_that_waits_at_another_address_gets_nothing,
+    ),
+    (
+        "waiting-servers-elect-each-other",
+        crate::joining::one_request_adds_two_waiting_servers,
+    ),
+    (
+        "new-server-never-invited",
+        crate::joining::one_request_turns_one_voter_into_two,
+    ),
+    (
+        "invitation-outdates-its-request",
+        crate::joining::one_request_turns_one_voter_into_two,
+    ),
+    (
+        "write-overtakes-a-waiting-reconfig",
+        crate::joining::only_the_callers_session_waits_for_a_slow_copy,
+    ),
+    (
         "removed-observer-serves",
         stale_members::an_observer_that_only_its_file_lists_serves_until_it_is_removed,
     ),

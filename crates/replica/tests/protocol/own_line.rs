@@ -138,6 +138,9 @@ pub(crate) fn a_member_of_0_1_12_that_ran_alone_logs_no_members() {
 #[test]
 pub(crate) fn the_lower_of_two_that_ran_alone_logs_no_members() {
     let mut ensemble = Ensemble::start_growing(2, 2, NO_SNAPSHOTS, 1);
+    // Otherwise the other would be refused like any new server.
+    ensemble.give_certificate(1);
+    ensemble.trust_peer_certificates(0);
     start_alone(&mut ensemble, 0);
     let mut client = connect(&mut ensemble, 0);
     write(&mut ensemble, 0, &mut client, "/alone");

@@ -145,9 +145,20 @@ fn a_new_voter_whose_file_lists_only_a_former_member_joins() {
     assert!(serves(&mut ensemble, 5));
 }
 
+/// One voter, and a second server that has yet to start, with a certificate that the first trusts.
+fn with_a_trusted_joiner() -> Ensemble {
+    let mut ensemble = Ensemble::start_growing(1, 2, STORAGE, 1);
+    ensemble.give_certificate(1);
+    ensemble.trust_peer_certificates(0);
+    ensemble.stop_server(0);
+    ensemble.start_server(0);
+    ensemble.wait_until_all_serve();
+    ensemble
+}
+
 #[test]
 pub(crate) fn an_observer_that_only_its_file_lists_serves_until_it_is_removed() {
-    let mut ensemble = Ensemble::start_growing(1, 3, STORAGE, 1);
+    let mut ensemble = with_a_trusted_joiner();
     let restart = |ensemble: &mut Ensemble| {
         ensemble.stop_server(1);
         ensemble.start_server(1);
@@ -177,7 +188,7 @@ pub(crate) fn an_observer_that_only_its_file_lists_serves_until_it_is_removed() 
 
 #[test]
 fn a_joining_observer_keeps_its_clients_when_it_becomes_a_voter() {
-    let mut ensemble = Ensemble::start_growing(1, 2, STORAGE, 1);
+    let mut ensemble = with_a_trusted_joiner();
     ensemble.set_members(1, membership(&[1], &[2]));
     ensemble.start_server(1);
     ensemble.wait_until_all_serve();

@@ -55,6 +55,14 @@ impl Client {
         bytes
     }
 
+    /// A ping with the xid that real clients use.
+    pub(crate) fn encode_ping(&mut self) -> Vec<u8> {
+        self.opcodes.push_back(Request::Ping.opcode().code());
+        let mut bytes = Vec::new();
+        Request::Ping.encode(Xid::PING, &mut bytes);
+        bytes
+    }
+
     /// Builds a client from a connect response; `None` if the session was rejected.
     pub(crate) fn from_response(conn: ConnId, answer: &[u8]) -> Option<Client> {
         let response = ConnectResponse::decode(&answer[4..]).expect("a connect response");

@@ -2,6 +2,7 @@
 //! run.
 
 mod clients;
+mod identities;
 
 use super::{Client, MemoryDisk, Received, config, connect_request, is_routine, wall};
 use replica::auth::{AuthRules, PeerAuthRules};
@@ -56,6 +57,8 @@ struct Server {
     session_secrets: replica::SessionSecrets,
     is_earlier_release: bool,
     principal: String,
+    trusts_peer_certificates: bool,
+    has_certificate: bool,
     has_masters: bool,
     holds_connections: bool,
     applies_ahead: bool,
@@ -89,6 +92,7 @@ pub(crate) struct Suspended {
 #[derive(Clone)]
 enum PeerEvent {
     Accepted(LinkId, PeerPort),
+    Certificate(LinkId),
     Connected(LinkId),
     Bytes(LinkId, Vec<u8>),
     Closed(LinkId),
@@ -177,6 +181,8 @@ impl Ensemble {
             session_secrets: replica::SessionSecrets::apache(),
             is_earlier_release: false,
             principal: format!("zkquorum/host{index}@R"),
+            trusts_peer_certificates: false,
+            has_certificate: false,
             has_masters: false,
             holds_connections: true,
             applies_ahead: true,
@@ -328,6 +334,7 @@ impl Ensemble {
         server.config.seed = [server.starts * 16 + me; 32];
         let mut settings = Settings::from(server.config.clone());
         settings.peer_auth = server.peer_auth.clone();
+        settings.trusts_peer_certificates = server.trusts_peer_certificates;
         settings.session_secrets = server.session_secrets.clone();
         settings.random_passwords = !server.is_earlier_release;
         if !server.members.is_empty() {
@@ -494,12 +501,16 @@ impl Ensemble {
         &mut server.disk
     }
 
-    /// Advances time until every running server leads or follows.
+    /// Advances time until every running server leads or follows, or knows that it is not a member.
     pub(crate) fn wait_until_all_serve(&mut self) {
         for _ in 0..600 {
             self.run();
             let leaders = self.replicas().filter(|replica| leads(replica)).count();
-            if leaders == 1 && self.replicas().all(serves) {
+            let members = self.replicas().find(|it| leads(it)).map(Replica::members);
+            let is_left_out = |it: &Replica| {
+                it.is_unlisted() && members.is_some_and(|all| all.get(it.config().me).is_none())
+            };
+            if leaders == 1 && self.replicas().all(|it| serves(it) || is_left_out(it)) {
                 return;
             }
             self.advance(Duration::from_millis(50));
@@ -579,6 +590,7 @@ impl Ensemble {
         };
         match arrival {
             PeerEvent::Accepted(link, port) => self.input(index, peer_accepted(link, port)),
+            PeerEvent::Certificate(link) => self.input(index, Input::PeerCertificate { link }),
             PeerEvent::Connected(link) => self.input(index, Input::PeerConnected { link }),
             PeerEvent::Bytes(link, bytes) => {
                 let bytes = &bytes;
@@ -690,10 +702,14 @@ impl Ensemble {
                 .push_back(PeerEvent::Closed(source_link));
             return;
         }
+        let has_certificate = self.servers[source].has_certificate;
         let server = &mut self.servers[target];
         server.accepted += 1;
         let link = accepted_link(server.accepted);
         server.inbox.push_back(PeerEvent::Accepted(link, port));
+        server
+            .inbox
+            .extend(has_certificate.then_some(PeerEvent::Certificate(link)));
         self.servers[source]
             .inbox
             .push_back(PeerEvent::Connected(source_link));

@@ -30,6 +30,10 @@ pub(super) struct View<'a> {
     /// Whether the sender is a current or a proposed voter.
     pub(super) is_voter: bool,
     pub(super) is_former_peer: bool,
+    /// Whether a proposed or a requested change names the sender. See `joining`.
+    pub(super) is_expected: bool,
+    /// Whether the sender may not learn, because it is neither named nor authenticated.
+    pub(super) is_unauthorised: bool,
     pub(super) claim: Claim,
     /// Whether the sender has connected to the quorum port again since this link.
     pub(super) is_abandoned: bool,
@@ -62,6 +66,9 @@ pub(super) fn decide(handshake: &Handshake, view: &View<'_>) -> Admission {
     // A held link has passed the checks below once, and would only be held again.
     match (view.claim, view.moved_from) {
         (Claim::Replaced, _) => return Admission::DropReplaced,
+        (Claim::Lost, Some(named)) if !handshake.process.has_moved => {
+            return Admission::Refuse(waits_elsewhere(server, named));
+        }
         (Claim::Lost, Some(left)) => {
             return Admission::Refuse(view.wording.has_moved(server, left));
         }
@@ -76,7 +83,7 @@ pub(super) fn decide(handshake: &Handshake, view: &View<'_>) -> Admission {
         return Admission::Refuse(view.wording.wrong_recipient(server, recipient, view.me));
     }
     let Some(admission) = by_membership(handshake, view) else {
-        return Admission::Refuse(why_unknown(server, view));
+        return Admission::Refuse(why_unknown(handshake, view));
     };
     // After the refusals: a callback can end the links of the process that is admitted now.
     if let Claim::New(contest) = view.claim
@@ -100,7 +107,7 @@ fn by_membership(handshake: &Handshake, view: &View<'_>) -> Option<Admission> {
         return None;
     }
     if handshake.hello.port == PortKind::Quorum {
-        let may_join = view.admits_non_members && !view.is_former_peer;
+        let may_join = view.admits_non_members && !view.is_former_peer && !view.is_unauthorised;
         return (view.is_member || may_join).then_some(Admission::Admit);
     }
     // An observer that was offline or wiped may have missed the promotion of today's leader.
@@ -119,20 +126,39 @@ fn needs_callback(contest: Contest, view: &View<'_>) -> bool {
     // 1. This server restarts, and so forgets which process it had admitted.
     // 2. A clone dials it before the original does, and is admitted.
     // Scenario: `clone-meets-a-restarted-leader`.
-    let is_listed = view.is_voter || view.is_member;
+    let is_listed = view.is_voter || view.is_member || view.is_expected;
     mutant!("new-voter-not-called-back", is_listed = false);
     contest != Contest::None || is_listed
 }
 
-fn why_unknown(server: ServerId, view: &View<'_>) -> Rejection {
-    let is_logged = view.are_members_logged;
+/// Whether a refused server only has to be added.
+pub(super) fn waits_to_be_added(why: &Rejection, view: &View<'_>) -> bool {
+    let is_unknown = matches!(
+        why,
+        Rejection::NotAMember { .. } | Rejection::NotAdded { .. }
+    );
+    is_unknown && view.admits_non_members && view.is_unauthorised
+}
+
+fn why_unknown(handshake: &Handshake, view: &View<'_>) -> Rejection {
+    let (server, is_logged) = (handshake.hello.sender, view.are_members_logged);
+    let may_be_added = view.admits_non_members && view.is_unauthorised;
     if server != view.me && view.is_member {
         Rejection::NotAVoter { server, is_logged }
     } else if view.admits_non_members && view.is_former_peer {
         Rejection::FormerPeer { server }
+    } else if may_be_added && handshake.hello.port == PortKind::Quorum {
+        Rejection::NotAdded { server }
     } else {
         Rejection::NotAMember { server, is_logged }
     }
+}
+
+fn waits_elsewhere(server: ServerId, named: &str) -> Rejection {
+    Rejection::Other(format!(
+        "a process waits to be added as server {server}, but does not answer at that server's address, {named}; if \
+         it is the new server, check that address and the network, and otherwise stop it"
+    ))
 }
 
 fn runs_twice(server: ServerId) -> Rejection {

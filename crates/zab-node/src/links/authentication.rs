@@ -12,7 +12,7 @@ use core::time::Duration;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
 use zab_core::LinkId;
-use zk_types::{Instant, Membership, ServerId};
+use zk_types::{Instant, Membership, ServerId, mutant};
 
 /// How long an exchange may take.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -58,6 +58,8 @@ pub(super) enum Received<'a> {
         send: Vec<u8>,
         /// The frames after the exchange.
         rest: Vec<u8>,
+        /// False if the other server has skipped an exchange that is optional.
+        has_credentials: bool,
     },
     /// The other server failed to authenticate.
     Rejected {
@@ -143,8 +145,14 @@ impl Authentication {
                 Received::Exchange(Vec::new())
             }
             PeerStep::Over { send, rest } => {
+                let has_credentials = self.open[&link].has_authenticated();
+                mutant!("skipped-exchange-authenticates", has_credentials = true);
                 self.forget(link);
-                Received::Authenticated { send, rest }
+                Received::Authenticated {
+                    send,
+                    rest,
+                    has_credentials,
+                }
             }
             PeerStep::Refused { send, why } => Received::Rejected { send, why },
         }
@@ -170,7 +178,7 @@ impl Authentication {
     pub(super) fn next_answered(&mut self) -> Option<(LinkId, Received<'static>)> {
         while let Some((link, answer)) = self.answers.pop_front() {
             // The link may have gone in the meantime.
-            zk_types::mutant!(
+            mutant!(
                 "kerberos-answer-needs-its-link",
                 assert!(self.open.contains_key(&link))
             );

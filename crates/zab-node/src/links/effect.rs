@@ -62,6 +62,9 @@ pub enum Effect {
         /// The bytes.
         bytes: VectoredBytes,
     },
+    /// A leader has refused this server, because nobody has added it. Only a ZooKeeper server does.
+    #[doc(hidden)]
+    Unlisted,
 }
 
 impl Effect {
@@ -77,7 +80,8 @@ impl Effect {
 /// Why a peer's link was closed.
 ///
 /// A [`crate::Node`] lists no observers and never runs standalone, so only a ZooKeeper server
-/// reports [`NotAVoter`](Self::NotAVoter) and [`FormerPeer`](Self::FormerPeer).
+/// reports [`NotAVoter`](Self::NotAVoter) and [`FormerPeer`](Self::FormerPeer). It lets any new
+/// node learn, so it never reports [`NotAdded`](Self::NotAdded) either.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Rejection {
@@ -124,6 +128,13 @@ pub enum Rejection {
     )]
     #[non_exhaustive]
     FormerPeer {
+        /// The peer.
+        server: ServerId,
+    },
+    /// The peer asks for the data, but is not a member and has not authenticated.
+    #[error("server {server} is not a member of this ensemble, and gets no data until it is added")]
+    #[non_exhaustive]
+    NotAdded {
         /// The peer.
         server: ServerId,
     },

@@ -19,6 +19,9 @@ pub(super) struct Link {
     pub(super) peer_version: Option<u16>,
     /// See [`super::Links::on_configured_dial`].
     pub(super) is_configured: bool,
+    /// Whether the other server has shown a quorum password, a Kerberos ticket or a trusted
+    /// certificate.
+    pub(super) is_authenticated: bool,
     pub(super) decoder: Decoder,
     pub(super) out: VectoredBytes,
 }

@@ -64,7 +64,7 @@ pub enum Need {
     },
     /// This voter serves, but has lost data. Its leader must give its vote back.
     Vote,
-    /// This server follows a leader, and must be added to the members.
+    /// The ensemble has a leader, and this server must be added to its members.
     Membership,
     /// Other servers refuse this one, and must list it with its address and its role.
     Listing {

@@ -163,6 +163,9 @@ impl Links {
             let lacks_vote = !self.observes() && own.standing != Standing::Member;
             return lacks_vote.then(|| self.waiting_for(now, Need::Vote));
         }
+        if own.phase < Phase::Synchronisation && self.joining.is_unlisted(now) {
+            return Some(self.waiting_for(now, Need::Membership));
+        }
         let hangs = sync_age.unwrap_or_default();
         let mut waiting = match own.role {
             Role::Leading { .. } => self.waiting_for(now, Need::Disk { hangs }),

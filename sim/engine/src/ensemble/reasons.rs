@@ -127,7 +127,14 @@ impl Ensemble {
                 let is_counted = learners.iter().any(|it| it.server == me && it.counted);
                 (is_counted, "its leader counts it")
             }
-            Need::Membership => (own.members().get(me).is_some(), "it is a member"),
+            Need::Membership if has_leader(own) => {
+                (own.members().get(me).is_some(), "it is a member")
+            }
+            Need::Membership => {
+                let leader = self.leader().and_then(|it| self.hosts[it].replica());
+                let is_listed = leader.is_some_and(|it| it.members().get(me).is_some());
+                (is_healed && has_redialled && is_listed, "it is a member")
+            }
             Need::Memory { used, limit } if used <= limit => (true, "its numbers deny that"),
             Need::Memory { .. } => (is_healed && self.data_fits(server), "the data fits"),
             Need::Space => {

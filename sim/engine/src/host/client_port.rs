@@ -21,7 +21,8 @@ impl Process for Host {
             is_loading: self.is_reloading(),
             snapshot: replica.newest_snapshot().map(|id| id.zxid.0),
             wall_ms: self.clock.wall(now).0,
-            is_member: members.is_empty() || members.get(replica.config().me).is_some(),
+            is_member: !replica.is_unlisted()
+                && (members.is_empty() || members.get(replica.config().me).is_some()),
             is_migrating: replica.migration().is_some(),
         })
     }

@@ -88,6 +88,7 @@ pub(super) fn configure(server: &mut replica::Settings, index: usize, settings: 
     server.holds_connections = settings.holding.is_on_at(index);
     server.holds_first_clients = settings.holds_first_clients;
     server.random_passwords = settings.random_passwords;
+    server.feeds_only_members = settings.feeds_only_members;
     server.shares_status = settings.shares_status(index);
     server.linearizable_reads = settings.linearizable_reads;
     server.observer_masters = settings.observer_masters;

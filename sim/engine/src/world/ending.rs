@@ -108,7 +108,11 @@ impl World {
             self.ensemble.list_moved_servers_if_advised(&mut self.env);
             self.ensemble.correct_ports_of_non_members(&mut self.env);
         }
+        let are_all_members = self.add_waiting_servers()?;
         let mut health = self.check_health();
+        if health.is_ok() && !are_all_members {
+            health = Err(Rule::EveryServerServes.violated("a server still waits to be added"));
+        }
         self.record_stages(elapsed, health.is_ok());
         let settings = &self.env.settings;
         let reconfigures = settings.ends_with_reconfig && standing_refusal(settings).is_none();

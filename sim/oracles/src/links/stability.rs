@@ -142,6 +142,7 @@ impl Links {
             .any(|other| other.peer == link.peer && other.conn != link.conn);
         is_slow
             || is_replaced
+            || self.was_unnamed(link.peer)
             || self.has_left_window(link, zab, ledger)
             || self.now - link.message_at > self.silence_limit(link)
     }

@@ -53,6 +53,7 @@ impl Default for Settings {
             holding: super::Rollout::Nowhere,
             holds_first_clients: false,
             random_passwords: false,
+            feeds_only_members: false,
             status_sharing: 0,
             has_console: false,
             linearizable_reads: false,

@@ -190,6 +190,7 @@ impl Settings {
             holding: clients::holding(seed),
             holds_first_clients: true,
             random_passwords: true,
+            feeds_only_members: true,
             status_sharing: u16::MAX,
             has_console: clients::has_console(seed, profile),
             linearizable_reads: clients::linearizable_reads(seed, servers),

@@ -23,6 +23,7 @@ impl Settings {
             holding: Rollout::Everywhere,
             holds_first_clients: true,
             random_passwords: true,
+            feeds_only_members: true,
             status_sharing: u16::MAX,
             digests: Rollout::Everywhere,
             scrub_interval: Some(tick.saturating_mul(SCRUB_TICKS)),

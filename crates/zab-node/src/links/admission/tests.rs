@@ -18,7 +18,7 @@ fn for_every_input(check: impl Fn(&Handshake, &View<'_>, &Admission) -> bool) {
         Claim::Lost,
         Claim::Replaced,
     ] {
-        for bits in 0..1_u32 << 14 {
+        for bits in 0..1_u32 << 16 {
             let bit = |index: u32| bits & (1 << index) != 0;
             let mut handshake = Handshake::new(Hello {
                 sender: if bit(0) { ME } else { PEER },
@@ -43,6 +43,8 @@ fn for_every_input(check: impl Fn(&Handshake, &View<'_>, &Admission) -> bool) {
                 is_member: bit(10),
                 is_voter: bit(11),
                 is_former_peer: bit(12),
+                is_expected: bit(14),
+                is_unauthorised: bit(15),
                 claim,
                 is_abandoned: bit(13),
                 wording: Wording::Server,
@@ -100,7 +102,9 @@ fn no_second_process_for_one_id_takes_part() {
     for_every_input(|handshake, view, admission| {
         let is_only_process = match view.claim {
             Claim::Admitted => true,
-            Claim::New(contest) => contest == Contest::None && !view.is_member && !view.is_voter,
+            Claim::New(contest) => {
+                contest == Contest::None && !view.is_member && !view.is_voter && !view.is_expected
+            }
             Claim::Lost | Claim::Replaced => false,
         };
         !takes_part(admission) || is_only_process && handshake.hello.sender != ME
@@ -152,7 +156,7 @@ fn a_non_member_learns_only_if_it_could_join() {
     for_every_input(|handshake, view, admission| {
         let asks = handshake.hello.port == PortKind::Quorum && !view.is_member;
         let is_plain = view.claim == Claim::Admitted && !view.is_abandoned;
-        let may_join = view.admits_non_members && !view.is_former_peer;
+        let may_join = view.admits_non_members && !view.is_former_peer && !view.is_unauthorised;
         !(is_peer(handshake, view) && asks && is_plain) || (*admission == Admit) == may_join
     });
 }

@@ -246,6 +246,9 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
         MemoryLimit A8 History "memory limit"
             "no write grows the data beyond the memory limit, nothing else is refused by it, and the leader applies the largest that a quorum has"
             "every transaction and refusal in runs with a limit (a wrong refusal is reported as H1); the leader at the end";
+        MembersOnly A9 Safety "members only"
+            "a server that has not authenticated gets data only while it is a member or an accepted change names it, and for a tick afterwards"
+            "every step of a server with such a learner";
     }
     Addresses {
         DialledAddress N1 Safety "dialled address"

@@ -33,6 +33,7 @@ pub(super) fn settings(seed: u64, has_defaults: bool) -> Settings {
         holding: Rollout::Everywhere,
         holds_first_clients: true,
         random_passwords: true,
+        feeds_only_members: true,
         digests: Rollout::Everywhere,
         status_sharing: u16::MAX,
         linearizable_reads: clients::linearizable_reads(seed, servers),

@@ -35,6 +35,7 @@ pub(super) fn settings(seed: u64, has_defaults: bool) -> Settings {
         holding: Rollout::Everywhere,
         holds_first_clients: true,
         random_passwords: true,
+        feeds_only_members: true,
         digests: Rollout::Everywhere,
         status_sharing: u16::MAX,
         locality: rng.pick(&[Locality::Global, Locality::Global, Locality::UntilEphemeral]),

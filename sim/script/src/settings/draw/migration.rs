@@ -64,6 +64,7 @@ pub(super) fn settings(seed: u64) -> Settings {
         holding: lite.holding,
         holds_first_clients: true,
         random_passwords: true,
+        feeds_only_members: true,
         status_sharing: lite.status_sharing,
         linearizable_reads: lite.linearizable_reads,
         digests: lite.digests,

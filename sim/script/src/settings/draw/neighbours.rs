@@ -35,6 +35,7 @@ pub(super) fn settings(seed: u64, has_defaults: bool) -> Settings {
         holding: rollout,
         holds_first_clients: true,
         random_passwords: true,
+        feeds_only_members: true,
         digests: rollout,
         segment_bytes: 8 << 10,
         ..Settings::default()
