@@ -107,13 +107,17 @@ impl Writer {
         loop {
             let (bytes, has_more) = pending.take();
             if !bytes.is_empty() {
-                if self.bytes + bytes.len() as u64 > self.bytes_max {
-                    let end = postcard::to_allocvec(&Entry::End(Ending::Full))
-                        .expect("encoding into a Vec cannot fail");
+                let room = self.bytes_max.saturating_sub(self.bytes);
+                if bytes.len() as u64 > room {
+                    // A batch can be most of the recording, and include its start.
+                    let mut end = whole_entries(&bytes, room).to_vec();
                     let full = format!(
                         "{} bytes are recorded, and more than {} are not allowed",
-                        self.bytes, self.bytes_max
+                        self.bytes + end.len() as u64,
+                        self.bytes_max
                     );
+                    end = postcard::to_extend(&Entry::End(Ending::Full), end)
+                        .expect("encoding into a Vec cannot fail");
                     return Some(
                         self.write_frame(&end)
                             .map_or_else(|error| self.error_message(&error), |()| full),
@@ -152,6 +156,17 @@ impl Writer {
         self.bytes += written;
         Ok(())
     }
+}
+
+/// The first entries of a batch that fit into `room` bytes.
+fn whole_entries(batch: &[u8], room: u64) -> &[u8] {
+    let mut length = 0;
+    while let Ok((_, rest)) = postcard::take_from_bytes::<Entry<'_>>(&batch[length..])
+        && (batch.len() - rest.len()) as u64 <= room
+    {
+        length = batch.len() - rest.len();
+    }
+    &batch[..length]
 }
 
 /// A frame header. It is encoded big-endian: the magic bytes, the frame's number in its run, the
@@ -194,3 +209,17 @@ pub(crate) const HEAD_BYTES: usize = 28;
 const MAGIC: [u8; 4] = *b"VREC";
 /// The size at which a new part file is started.
 const PART_BYTES: u64 = 64 << 20;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_batch_that_passes_the_limit_keeps_the_entries_that_fit() {
+        let entry = postcard::to_allocvec(&Entry::Notice("ten bytes!")).unwrap();
+        let batch = entry.repeat(3);
+        for (room, kept) in [(0, 0), (entry.len(), 1), (batch.len() - 1, 2)] {
+            assert_eq!(whole_entries(&batch, room as u64), entry.repeat(kept));
+        }
+    }
+}
