@@ -10,7 +10,10 @@ use crate::{ClientError, Ticket};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
 use zk_proto::{PageRequest, ReadOp, Reconfig, Request, Xid};
-use zk_types::{Acl, CreateCall, CreateOp, Op, RawAcl, RawPath, ZnodePath};
+use zk_types::{
+    Acl, CreateCall, CreateOp, KeeperOp, Op, RawAcl, RawPath, SessionId, Stat, WallTime, ZnodePath,
+    Zxid,
+};
 
 pub(crate) fn prepare(
     chroot: &Chroot,
@@ -82,6 +85,7 @@ fn effect_of(chroot: &Chroot, ticket: Ticket, request: &ClientRequest) -> Effect
         | ClientRequest::SetAcl { .. }
         | ClientRequest::Sync { .. }
         | ClientRequest::Multi(_)
+        | ClientRequest::GuardedWrite { .. }
         | ClientRequest::MultiRead(_)
         | ClientRequest::CheckWatches { .. }
         | ClientRequest::GetEphemerals { .. }
@@ -143,6 +147,14 @@ fn translate<'a>(chroot: &Chroot, request: &'a ClientRequest) -> Result<Request<
             let ops = ops.iter().map(|op| multi_op(chroot, op));
             Request::Write(Op::Multi(ops.collect::<Result<_, _>>()?))
         }
+        ClientRequest::GuardedWrite { path, czxid, write } => {
+            let check = Op::Keeper(KeeperOp::CheckStat {
+                path: at(path)?,
+                version: ANY_VERSION,
+                stat: any_stat_with(*czxid),
+            });
+            Request::Write(Op::Multi(Vec::from([check, multi_op(chroot, write)?])))
+        }
         ClientRequest::MultiRead(ops) => {
             let ops = ops.iter().map(|op| read_op(chroot, op));
             Request::MultiRead(ops.collect::<Result<_, _>>()?)
@@ -182,6 +194,23 @@ fn translate<'a>(chroot: &Chroot, request: &'a ClientRequest) -> Result<Request<
             config_version: version.unwrap_or(ANY_VERSION.into()),
         }),
     })
+}
+
+/// The argument of a `checkStat` that compares only the `czxid`. A field of -1 matches anything.
+fn any_stat_with(czxid: Zxid) -> Stat {
+    Stat {
+        czxid,
+        mzxid: Zxid(u64::MAX),
+        pzxid: Zxid(u64::MAX),
+        ctime: WallTime(-1),
+        mtime: WallTime(-1),
+        version: -1,
+        cversion: -1,
+        aversion: -1,
+        ephemeral_owner: SessionId(-1),
+        data_length: -1,
+        num_children: -1,
+    }
 }
 
 fn multi_op<'a>(chroot: &Chroot, op: &'a MultiOp) -> Result<Op<'a>, ClientError> {

@@ -84,7 +84,9 @@ fn part(chroot: &Chroot, result: OpResult<'_>) -> Result<Result<PartResponse, Pa
             path: String::from(chroot.strip(&path)),
             stat: Some(stat),
         },
-        OpResult::Delete | OpResult::Check => PartResponse::Done,
+        OpResult::Delete | OpResult::Check | OpResult::Keeper(KeeperResult::CheckStat) => {
+            PartResponse::Done
+        }
         OpResult::SetData { stat } => PartResponse::Set(stat),
         OpResult::RolledBack => return Ok(Err(PartError::RolledBack)),
         OpResult::Failed(code) | OpResult::Keeper(KeeperResult::FailedRead(_, code)) => {

@@ -3,7 +3,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 use zk_proto::{AddWatchMode, WatcherType};
-use zk_types::Acl;
+use zk_types::{Acl, Zxid};
 
 /// One request to the ensemble.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,6 +80,17 @@ pub enum ClientRequest {
     },
     /// Several writes, all or nothing.
     Multi(Vec<MultiOp>),
+    /// Server only: a multi of ClickHouse Keeper's `checkStat` and one write. First read
+    /// `/keeper/feature_flags` on the same connection; otherwise the server rejects the multi.
+    #[doc(hidden)]
+    GuardedWrite {
+        /// The node that is checked.
+        path: String,
+        /// The transaction that must have created that node.
+        czxid: Zxid,
+        /// The write.
+        write: MultiOp,
+    },
     /// Several reads.
     MultiRead(Vec<MultiReadOp>),
     /// Sets a persistent watch.
@@ -152,6 +163,7 @@ impl ClientRequest {
             | ClientRequest::SetData { .. }
             | ClientRequest::SetAcl { .. }
             | ClientRequest::Multi(_)
+            | ClientRequest::GuardedWrite { .. }
             | ClientRequest::RemoveWatches { .. }
             | ClientRequest::Reconfig { .. } => false,
         }

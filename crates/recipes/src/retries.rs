@@ -164,6 +164,7 @@ fn is_new(request: &ClientRequest) -> bool {
     match request {
         ClientRequest::Create(_) | ClientRequest::Multi(_) => creates(request, is_new_creation),
         ClientRequest::GetChildrenPage { .. }
+        | ClientRequest::GuardedWrite { .. }
         | ClientRequest::MultiRead(_)
         | ClientRequest::AddWatch { .. }
         | ClientRequest::RemoveWatches { .. }

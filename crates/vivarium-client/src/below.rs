@@ -18,6 +18,12 @@ pub(crate) fn add_chroot(chroot: &Chroot, request: &mut ClientRequest) {
             add_chroot(&mut create.path);
         }
     };
+    let part = |op: &mut MultiOp| match op {
+        MultiOp::Create(one) => create(one),
+        MultiOp::Delete { path, .. }
+        | MultiOp::SetData { path, .. }
+        | MultiOp::Check { path, .. } => add_chroot(path),
+    };
     match request {
         ClientRequest::Create(one) => create(one),
         ClientRequest::Delete { path, .. }
@@ -36,12 +42,11 @@ pub(crate) fn add_chroot(chroot: &Chroot, request: &mut ClientRequest) {
         ClientRequest::GetEphemerals { prefix } => {
             *prefix = chroot.add_prefix(prefix).into_owned();
         }
-        ClientRequest::Multi(ops) => ops.iter_mut().for_each(|op| match op {
-            MultiOp::Create(one) => create(one),
-            MultiOp::Delete { path, .. }
-            | MultiOp::SetData { path, .. }
-            | MultiOp::Check { path, .. } => add_chroot(path),
-        }),
+        ClientRequest::Multi(ops) => ops.iter_mut().for_each(part),
+        ClientRequest::GuardedWrite { path, write, .. } => {
+            add_chroot(path);
+            part(write);
+        }
         ClientRequest::MultiRead(ops) => ops.iter_mut().for_each(|op| match op {
             MultiReadOp::GetData { path } | MultiReadOp::GetChildren { path } => add_chroot(path),
         }),

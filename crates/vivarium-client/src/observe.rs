@@ -46,7 +46,7 @@ pub(crate) fn operation_and_path(request: &ClientRequest) -> (&'static str, &str
         ClientRequest::GetAcl { path } => ("get_acl", path),
         ClientRequest::SetAcl { path, .. } => ("set_acl", path),
         ClientRequest::Sync { path } => ("sync", path),
-        ClientRequest::Multi(_) => ("multi", ""),
+        ClientRequest::Multi(_) | ClientRequest::GuardedWrite { .. } => ("multi", ""),
         ClientRequest::MultiRead(_) => ("multi_read", ""),
         ClientRequest::AddWatch { path, .. } => ("add_watch", path),
         ClientRequest::RemoveWatches { path, .. } => ("remove_watches", path),

@@ -6,6 +6,7 @@ use serde_json::Value;
 use vivarium_client::{Acl, Client, ConnectSettings, CreateMode};
 
 mod round_trip;
+mod truth;
 
 pub(crate) const SETTINGS: &str = "admin.enableServer=true\nadmin.serverPort=0\n\
                         DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4=\n";

@@ -69,6 +69,10 @@ await check('shows a killed leader within two seconds', near.url, async (page) =
 await check('says when there is no quorum, and when its own server is gone', near.url, async (page) => {
   await ask(`kill ${far.address}`);
   await sees(page, '#health', 'No leader');
+  await page.locator('.health code').first().waitFor();
+  assert.doesNotMatch(await page.innerText('.health'), /`/);
+  await page.getByRole('link', { name: 'Sessions', exact: true }).click();
+  await sees(page, '#session-count', 'unavailable');
   await ask(`kill ${near.address}`);
   await sees(page, '#offline', 'not responding');
 });

@@ -17,7 +17,7 @@ const candidates = (process.env.PATH ?? '').split(delimiter).map((directory) => 
 const options = { executablePath: candidates.find(existsSync), args: ['--disable-gpu', '--disable-quic'] };
 const browser = await require('playwright-core').chromium.launch(options);
 
-/** Asks the test runner to find, kill or start a server. @param {string} request */
+/** Asks the test runner to find, kill, start, pause or resume a server. @param {string} request */
 export async function ask(request) {
   console.log(`ask ${request}`);
   const { value } = await answers.next();

@@ -49,4 +49,5 @@ pub(super) fn creates_ephemeral(request: &ClientRequest) -> bool {
     let is_part = |op: &MultiOp| matches!(op, MultiOp::Create(create) if is_ephemeral(create));
     matches!(request, ClientRequest::Create(create) if is_ephemeral(create))
         || matches!(request, ClientRequest::Multi(ops) if ops.iter().any(is_part))
+        || matches!(request, ClientRequest::GuardedWrite { write, .. } if is_part(write))
 }

@@ -12,12 +12,13 @@ mod files;
 mod listing;
 mod sorted_page;
 mod viewer;
+mod writer;
 mod znodes;
 
 use super::{Admin, answer, origin};
 use crate::http::{Body, Method, Request, Response};
-pub(super) use changes::Writer;
 pub(super) use viewer::Viewer;
+pub(super) use writer::Writer;
 
 /// Where the page finds the admin commands under a DNS name, for which a port on loopback refuses
 /// their usual path.
@@ -48,6 +49,7 @@ pub(super) async fn serve(admin: &Admin, request: &Request, body: &mut Body) -> 
         ("ensemble", Method::Get) => ensemble::servers(admin).await.map(json),
         ("children", Method::Get) => listing::newest_first(admin, request).await.map(json),
         ("list", Method::Get) => listing::sorted(admin, request).await.map(json),
+        ("rows", Method::Post) => listing::rows(admin, request, body).await.map(json),
         ("stat", Method::Get) => znodes::stat(admin, request).await.map(json),
         ("node", Method::Get) => znodes::node(admin, request).await.map(json),
         ("change", Method::Post) => changes::change(admin, request, body).await.map(json),

@@ -1,4 +1,4 @@
-//! Records backups and restores in the log and the audit log.
+//! Records backups, restores and other operations of the super user in the log and the audit log.
 
 use super::Admin;
 use crate::http::Request;
@@ -8,7 +8,7 @@ use std::fmt::{self, Display};
 use std::net::IpAddr;
 use vivarium_log::Log;
 
-/// A backup or restore, with the user who requested it.
+/// An operation, with the user who requested it.
 #[derive(Clone, Debug)]
 pub(super) struct Operation {
     pub(super) name: &'static str,

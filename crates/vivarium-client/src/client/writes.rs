@@ -5,7 +5,7 @@ use crate::error::{Error, MultiError, multi_result};
 use client_core::{
     ClientRequest, Create, CreateMode, CreateReply, MultiOp, PartResponse, Response,
 };
-use zk_types::{Acl, Stat};
+use zk_types::{Acl, Stat, Zxid};
 
 impl Client {
     /// Creates a node.
@@ -128,6 +128,28 @@ impl Client {
         multi_result(parts, |index| {
             paths.into_iter().nth(index).unwrap_or_default()
         })
+    }
+
+    /// Server only: applies `write` if the transaction `czxid` created the node at `path`. The check
+    /// is operation 0 of a multi. First read `/keeper/feature_flags` on the same connection.
+    ///
+    /// # Errors
+    /// See [`MultiError`].
+    #[doc(hidden)]
+    pub async fn guarded_write(
+        &self,
+        path: &str,
+        czxid: Zxid,
+        write: MultiOp,
+    ) -> Result<(), MultiError> {
+        let paths = [path, path_of(&write)].map(str::to_owned);
+        let path = path.to_owned();
+        let request = ClientRequest::GuardedWrite { path, czxid, write };
+        let Response::Multi(parts) = self.call("multi", "", request).await? else {
+            mismatch()
+        };
+        let path_at = |index| paths.into_iter().nth(index).unwrap_or_default();
+        multi_result(parts, path_at).map(drop)
     }
 
     /// Adds `joining` servers (as `server.N=` lines) and removes the `leaving` ones (as ids);

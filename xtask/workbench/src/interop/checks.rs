@@ -1,8 +1,9 @@
 //! Runs check programs, written in any language. They print one line per check, and can request
 //! that a server be killed or started.
 //!
-//! A line `ask kill ADDRESS`, `ask start ADDRESS`, `ask leader` or `ask all` is answered with one
-//! line on the program's standard input: `done`, an address, or `cannot` and why.
+//! A line `ask VERB ADDRESS`, with `kill`, `start`, `pause` or `resume`, or a line `ask leader` or
+//! `ask all`, is answered with one line on the program's standard input: `done`, an address, or
+//! `cannot` and why.
 
 use super::report::Report;
 use crate::ensemble::Ensemble;
@@ -163,6 +164,8 @@ fn handle_request(request: &str, servers: &mut Ensemble) -> Result<String> {
             servers.spawn(index)?;
             servers.wait_until_all_serve(START_TIMEOUT)?;
         }
+        "pause" => servers.signal(find(servers)?, "STOP")?,
+        "resume" => servers.signal(find(servers)?, "CONT")?,
         "all" => servers.wait_until_all_serve(START_TIMEOUT)?,
         "leader" => {
             let leader = servers.leader().context("nobody leads")?;

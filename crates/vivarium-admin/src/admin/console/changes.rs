@@ -1,79 +1,124 @@
-//! Changes znodes for the super user. The console writes as a client, so quotas and the audit log
-//! apply.
+//! Changes znodes for the super user.
 
 use super::acl;
-use super::failure::{Failure, Outcome, number, required};
+use super::failure::{Failure, Outcome, number, read_body, required};
 use super::viewer::{Viewer, credentials};
+use super::writer::{Change, Seen, client};
 use crate::admin::Admin;
-use crate::admin::addresses::address;
 use crate::admin::json::{Json, field};
+use crate::admin::operation::Operation;
 use crate::http::{Body, Request};
-use crate::server_handle::Unavailable;
 use replica::Replica;
-use std::time::Duration;
-use tokio::sync::Mutex;
-use tokio::time::timeout;
-use vivarium_client::{Acl, Auth, Client, ConnectSettings, CreateMode, MultiError, MultiOp};
-use zk_types::ErrorCode;
+use vivarium_client::{Acl, Create, CreateMode, CreateReply, MultiOp};
+use zk_types::{ErrorCode, Zxid};
 
-const TIMEOUT: Duration = Duration::from_secs(3);
 const DATA_BYTES_MAX: usize = 16 << 20;
-
-/// The cached client session through which the console writes, and the credentials that opened it.
-#[derive(Default)]
-pub(in crate::admin) struct Writer(Mutex<Option<(Auth, Client)>>);
 
 /// Creates or deletes a znode, or sets its data or ACL.
 pub(super) async fn change(admin: &Admin, request: &Request, body: &mut Body) -> Outcome {
-    let (_, auth) = credentials(admin, request).await?;
+    let (user, auth) = credentials(admin, request).await?;
     let (path, version) = (required(request, "path")?, number(request, "version")?);
-    let data = read_body(body).await?;
+    let seen = seen(request, path)?;
+    let data = read_body(body, DATA_BYTES_MAX).await?;
     let client = client(admin, auth).await?;
+    // The name is the one in the audit log.
+    let change = |name| {
+        let mut operation = Operation::new(admin, request, name, Some(user.to_owned()));
+        operation.path = Some(path.to_owned());
+        Change {
+            client,
+            seen,
+            operation,
+        }
+    };
     match required(request, "what")? {
-        // The page shows null data as empty, so saving that must leave it null. A save for another
-        // version fails as a plain request, whose audit entry has the path.
-        "data" if data.is_empty() && has_null_data(admin, path, version).await? => {
-            await_write(set_null_data(&client, path, version)).await
+        "data" => {
+            // The page shows null data as empty, so saving that must leave it null.
+            let is_null = data.is_empty() && has_null_data(admin, path, version).await?;
+            let set = MultiOp::SetData {
+                path: path.to_owned(),
+                data: (!is_null).then_some(data),
+                version,
+            };
+            change("setData").write(set).await?;
         }
-        "data" => await_write(client.set_data(path, &data, version)).await,
-        "create" => {
-            await_write(client.create(path, &data, CreateMode::Persistent, &Acl::open())).await
+        "create" => create(admin, &change("create"), path, data).await?,
+        "delete" => {
+            let path = path.to_owned();
+            let delete = MultiOp::Delete { path, version };
+            change("delete").write(delete).await?;
         }
-        "delete" => await_write(client.delete(path, version)).await,
-        "acl" => {
-            let text = str::from_utf8(&data);
-            let text = text.map_err(|_| Failure::new(400, "the ACL is not valid UTF-8"))?;
-            let acl = acl::parse(text).map_err(|why| Failure::new(400, why))?;
-            let stored = stored_acl(admin, path).await?;
-            acl::check_save(&stored, &acl).map_err(|why| Failure::new(400, why))?;
-            match await_write(client.set_acl(path, &acl, version)).await {
-                Err(failure) if failure.is(ErrorCode::InvalidAcl) => {
-                    let path = path.to_owned();
-                    let explain =
-                        move |replica: &Replica| acl::why_invalid(replica.tree(), &path, &acl);
-                    let why = admin.server.query_privileged(explain).await?;
-                    Err(why.map_or(failure, |why| Failure::refused(ErrorCode::InvalidAcl, why)))
-                }
-                outcome => outcome,
-            }
+        "acl" => set_acl(admin, &change("setAcl"), path, &data, version).await?,
+        _ => {
+            let why = "`what` must be data, create, delete or acl";
+            return Err(Failure::new(400, why));
         }
-        _ => Err(Failure::new(
-            400,
-            "`what` must be data, create, delete or acl",
-        )),
+    }
+    Ok(vec![field("error", Json::Null)])
+}
+
+/// The parameter `czxid` belongs to the znode that is changed or, for a new one, to `below`.
+fn seen<'r>(request: &'r Request, path: &'r str) -> Outcome<Option<Seen<'r>>> {
+    let Some(text) = request.parameter("czxid") else {
+        return Ok(None);
+    };
+    // A zxid is never negative, and -1 would match every znode.
+    let czxid = (text.strip_prefix("0x"))
+        .and_then(|digits| i64::from_str_radix(digits, 16).ok())
+        .and_then(|czxid| u64::try_from(czxid).ok())
+        .ok_or_else(|| Failure::new(400, "czxid must be a zxid like 0x100000002"))?;
+    Ok(Some(Seen {
+        path: request.parameter("below").unwrap_or(path),
+        czxid: Zxid(czxid),
+    }))
+}
+
+async fn create(admin: &Admin, change: &Change<'_>, path: &str, data: Vec<u8>) -> Outcome<()> {
+    let create = MultiOp::Create(Create {
+        path: path.to_owned(),
+        data: Some(data),
+        acl: Acl::open().to_vec(),
+        mode: CreateMode::Persistent,
+        reply: CreateReply::PathAndStat,
+    });
+    match change.write(create).await {
+        Err(failure) if failure.is(ErrorCode::NoNode) => {
+            let path = path.to_owned();
+            let explain = move |replica: &Replica| {
+                let mut ancestors = path.match_indices('/').skip(1).map(|(at, _)| &path[..at]);
+                let missing = ancestors.find(|it| replica.tree().stat(it).is_none())?;
+                Some(format!(
+                    "cannot create {path}, because {missing} does not exist; create that first"
+                ))
+            };
+            let why = admin.server.query_privileged(explain).await?;
+            Err(why.map_or(failure, |why| Failure::refused(ErrorCode::NoNode, why)))
+        }
+        outcome => outcome,
     }
 }
 
-async fn read_body(body: &mut Body) -> Outcome<Vec<u8>> {
-    let mut data = Vec::new();
-    let bad_request = |error: std::io::Error| Failure::new(400, error.to_string());
-    while let Some(part) = body.next().await.map_err(bad_request)? {
-        data.extend_from_slice(&part);
-        if data.len() > DATA_BYTES_MAX {
-            return Err(Failure::new(413, "the data is too long"));
+async fn set_acl(
+    admin: &Admin,
+    change: &Change<'_>,
+    path: &str,
+    text: &[u8],
+    version: Option<i32>,
+) -> Outcome<()> {
+    let text = str::from_utf8(text).map_err(|_| Failure::new(400, "the ACL is not valid UTF-8"))?;
+    let acl = acl::parse(text).map_err(|why| Failure::new(400, why))?;
+    let stored = stored_acl(admin, path).await?;
+    acl::check_save(&stored, &acl).map_err(|why| Failure::new(400, why))?;
+    acl::check_digests(&stored, &acl).map_err(|why| Failure::new(400, why))?;
+    match change.set_acl(path, &acl, version).await {
+        Err(failure) if failure.is(ErrorCode::InvalidAcl) => {
+            let path = path.to_owned();
+            let explain = move |replica: &Replica| acl::why_invalid(replica.tree(), &path, &acl);
+            let why = admin.server.query_privileged(explain).await?;
+            Err(why.map_or(failure, |why| Failure::refused(ErrorCode::InvalidAcl, why)))
         }
+        outcome => outcome,
     }
-    Ok(data)
 }
 
 async fn has_null_data(admin: &Admin, path: &str, version: Option<i32>) -> Outcome<bool> {
@@ -93,52 +138,4 @@ async fn stored_acl(admin: &Admin, path: &str) -> Outcome<Vec<Acl>> {
     let read = move |replica: &Replica| replica.tree().acl_of(&path).map(|acl| acl.to_vec());
     let acl = admin.server.query_privileged(read).await?;
     Ok(acl.unwrap_or_default())
-}
-
-/// The client can send null data only in a multi.
-async fn set_null_data(client: &Client, path: &str, version: Option<i32>) -> Outcome<()> {
-    let set = MultiOp::SetData {
-        path: path.to_owned(),
-        data: None,
-        version,
-    };
-    match client.multi(vec![set]).await {
-        Ok(_) => Ok(()),
-        Err(MultiError::Whole(error)) => Err(error.into()),
-        Err(MultiError::Part { code, .. }) => Err(Failure::refused(
-            code,
-            format!("cannot set the data of {path}: {code}"),
-        )),
-    }
-}
-
-async fn await_write<T, E: Into<Failure>>(write: impl Future<Output = Result<T, E>>) -> Outcome {
-    match timeout(TIMEOUT, write).await {
-        Ok(Ok(_)) => Ok(vec![field("error", Json::Null)]),
-        Ok(Err(error)) => Err(error.into()),
-        Err(_) => Err(Unavailable::TimedOut.into()),
-    }
-}
-
-/// A client of this server, authenticated with `auth`.
-async fn client(admin: &Admin, auth: Auth) -> Outcome<Client> {
-    let Some(port) = admin.server.query(admin.process.plain_port()).await? else {
-        let why = "the console cannot change znodes, because the client port requires TLS; use `vivarium shell`";
-        return Err(Failure::new(503, why));
-    };
-    let mut session = admin.console.0.lock().await;
-    if let Some((cached_auth, client)) = &*session
-        && *cached_auth == auth
-        && matches!(timeout(TIMEOUT, client.connected()).await, Ok(Ok(())))
-    {
-        return Ok(client.clone());
-    }
-    let host = admin.process.local_client_host();
-    let mut settings = ConnectSettings::default();
-    settings.connect_within = TIMEOUT;
-    settings.auths = vec![auth.clone()];
-    let client = Client::open(&address(host, port), settings).await;
-    let client = client.map_err(|error| Failure::new(503, error.to_string()))?;
-    *session = Some((auth, client.clone()));
-    Ok(client)
 }

@@ -39,7 +39,7 @@ pub(super) async fn evict(admin: &Admin, request: &Request) -> Outcome {
     match admin.server.evict(session, user, Some(request.peer)).await {
         Ok(()) => Ok(vec![field("error", Json::Null)]),
         Err(error @ EvictError::NoSession) => Err(Failure::new(404, error.to_string())),
-        Err(error) => Err(Failure::new(503, error.to_string())),
+        Err(_) => Err(Failure::unconfirmed()),
     }
 }
 

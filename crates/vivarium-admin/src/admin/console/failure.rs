@@ -1,10 +1,9 @@
-//! The errors of console requests, and helpers that read query parameters.
+//! The errors of console requests, and helpers that read parameters and bodies.
 
 use crate::admin::answer;
 use crate::admin::json::{Fields, field};
-use crate::http::{Request, Response};
+use crate::http::{Body, Request, Response};
 use crate::server_handle::Unavailable;
-use vivarium_client::Error;
 use zk_types::ErrorCode;
 
 pub(super) type Outcome<T = Fields> = Result<T, Failure>;
@@ -15,6 +14,8 @@ pub(super) struct Failure {
     message: String,
     /// ZooKeeper's error code, which lets the web page distinguish a missing znode from a conflict.
     code: Option<ErrorCode>,
+    /// Whether the request may have taken effect, or still may.
+    is_outcome_unknown: bool,
 }
 
 impl Failure {
@@ -23,6 +24,7 @@ impl Failure {
             status,
             message: message.into(),
             code: None,
+            is_outcome_unknown: false,
         }
     }
 
@@ -39,6 +41,16 @@ impl Failure {
         Failure {
             code: Some(ErrorCode::NoAuth),
             ..Failure::new(401, message)
+        }
+    }
+
+    /// A change that was sent, and neither confirmed nor refused.
+    pub(super) fn unconfirmed() -> Failure {
+        let message = "the outcome is unknown: the ensemble has not confirmed the change, \
+                       but may have applied it, or still may";
+        Failure {
+            is_outcome_unknown: true,
+            ..Failure::new(503, message)
         }
     }
 
@@ -62,19 +74,14 @@ impl From<Unavailable> for Failure {
     }
 }
 
-impl From<Error> for Failure {
-    fn from(error: Error) -> Failure {
-        Failure {
-            code: error.code(),
-            ..Failure::new(400, error.to_string())
-        }
-    }
-}
-
 impl From<Failure> for Response {
     fn from(failure: Failure) -> Response {
         let code = failure.code.map(ErrorCode::code);
-        let fields = vec![field("error", failure.message), field("code", code)];
+        let fields = vec![
+            field("error", failure.message),
+            field("code", code),
+            field("is_outcome_unknown", failure.is_outcome_unknown),
+        ];
         answer(failure.status, fields)
     }
 }
@@ -89,4 +96,16 @@ pub(super) fn required<'r>(request: &'r Request, name: &str) -> Outcome<&'r str>
 pub(super) fn number<T: std::str::FromStr>(request: &Request, name: &str) -> Outcome<Option<T>> {
     let parsed = request.parameter(name).map(str::parse).transpose();
     parsed.map_err(|_| Failure::new(400, format!("{name} must be a number")))
+}
+
+pub(super) async fn read_body(body: &mut Body, bytes_max: usize) -> Outcome<Vec<u8>> {
+    let mut data = Vec::new();
+    let bad_request = |error: std::io::Error| Failure::new(400, error.to_string());
+    while let Some(part) = body.next().await.map_err(bad_request)? {
+        data.extend_from_slice(&part);
+        if data.len() > bytes_max {
+            return Err(Failure::new(413, "the data is too long"));
+        }
+    }
+    Ok(data)
 }

@@ -4,13 +4,13 @@
 //! avoid delaying clients, the server thread only copies names, in small batches. The admin port's
 //! thread filters and sorts them.
 
-use super::failure::{Failure, Outcome, number, required};
-use super::sorted_page::{SEPARATOR, SortedPage};
+use super::failure::{Failure, Outcome, number, read_body, required};
+use super::sorted_page::{PAGE_NAMES, SEPARATOR, SortedPage};
 use super::viewer::Viewer;
 use super::znodes::summary;
 use crate::admin::Admin;
 use crate::admin::json::{Json, field};
-use crate::http::Request;
+use crate::http::{Body, Request};
 use replica::Replica;
 use zk_types::Zxid;
 use znode_tree::{Before, Tree, Walk};
@@ -20,6 +20,8 @@ const BATCH_ZNODES: usize = 8192;
 /// A search fails if the paths in one batch exceed this size.
 const BATCH_BYTES_MAX: usize = 32 << 20;
 const NEWEST_PAGE_NAMES: usize = 200;
+/// The longest request for [`rows`], which anybody may send.
+const ROWS_BYTES_MAX: usize = 256 << 10;
 
 /// The zxid and name of the last child in a batch, after which the next batch starts.
 type Cursor = (Zxid, String);
@@ -30,7 +32,11 @@ pub(super) async fn sorted(admin: &Admin, request: &Request) -> Outcome {
     let viewer = Viewer::of(admin, request).await?;
     let path = required(request, "path")?;
     let filter = request.parameter("filter").unwrap_or_default();
-    let mut page = SortedPage::new(filter, request.parameter("after"));
+    let parent = with_trailing_slash(path);
+    let mut page = SortedPage::new(&parent, filter, request.parameter("after"));
+    // It is read first, so that it also reveals a child that the scan has missed.
+    let read = |replica: &Replica, path: &str| Ok(pzxid_of(replica.tree(), path));
+    let pzxid = viewer.read(admin, path, read).await?;
     if filter.is_empty() {
         scan_children(admin, viewer, path, &mut page).await?;
     } else {
@@ -42,8 +48,32 @@ pub(super) async fn sorted(admin: &Admin, request: &Request) -> Outcome {
     Ok(vec![
         field("total", page.total),
         field("skipped", page.skipped),
+        field("scanned_bytes", page.scanned_bytes),
+        field("pzxid", pzxid),
         field("znodes", viewer.read(admin, path, read).await?),
     ])
+}
+
+/// Describes the children that the body names, without a scan. This keeps a page of a large
+/// directory up to date.
+pub(super) async fn rows(admin: &Admin, request: &Request, body: &mut Body) -> Outcome {
+    let viewer = Viewer::of(admin, request).await?;
+    let text = read_body(body, ROWS_BYTES_MAX).await?;
+    let text = String::from_utf8_lossy(&text);
+    let names = text.split(SEPARATOR).filter(|name| !name.is_empty());
+    let names: Vec<String> = names.take(PAGE_NAMES + 1).map(str::to_owned).collect();
+    // A deeper znode may be below one that the viewer may not list.
+    if names.len() > PAGE_NAMES || names.iter().any(|name| name.contains('/')) {
+        let why = format!("the body must name at most {PAGE_NAMES} children");
+        return Err(Failure::new(400, why));
+    }
+    let read = move |replica: &Replica, path: &str| {
+        Ok(vec![
+            field("pzxid", pzxid_of(replica.tree(), path)),
+            field("znodes", describe(replica.tree(), viewer, path, &names)),
+        ])
+    };
+    viewer.read(admin, required(request, "path")?, read).await
 }
 
 /// Returns a page of children, newest first, starting after the child that `zxid` and `name`
@@ -99,7 +129,9 @@ async fn scan_descendants(
     let _permit = admin.large_responses.acquire().await;
     let begin = move |replica: &Replica, path: &str| {
         let walk = replica.tree().begin_walk(path, &viewer.identities());
-        walk.map_err(Failure::unreadable)
+        // The tree shows a protected znode whose parent is readable, so a search must find it.
+        walk.map(Walk::naming_unreadable)
+            .map_err(Failure::unreadable)
     };
     let mut walk = viewer.read(admin, path, begin).await?;
     while !walk.is_over() {
@@ -165,11 +197,15 @@ fn describe(tree: &Tree, viewer: Viewer, parent: &str, names: &[String]) -> Json
         let stat = tree.stat(&path)?;
         let mut fields = vec![field("name", name.as_str())];
         if viewer.check(tree, &path).is_ok() {
-            fields.extend(summary(&stat));
+            fields.extend(summary(tree, &path, &stat));
         }
         Some(fields)
     };
     names.iter().filter_map(describe).collect()
+}
+
+fn pzxid_of(tree: &Tree, path: &str) -> Option<String> {
+    tree.stat(path).map(|stat| stat.pzxid.to_string())
 }
 
 fn with_trailing_slash(path: &str) -> String {

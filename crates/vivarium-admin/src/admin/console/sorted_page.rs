@@ -5,12 +5,14 @@ use std::cmp::Ordering;
 /// Separates the names in a batch. No path contains it.
 pub(super) const SEPARATOR: &str = "\0";
 
-const PAGE_NAMES: usize = 100;
+pub(super) const PAGE_NAMES: usize = 100;
 
 #[derive(Debug, Default)]
 pub(super) struct SortedPage {
     /// In lower case.
     filter: String,
+    /// What remains of the filter after each match that begins in the parent's path.
+    remainders: Vec<String>,
     after: Option<String>,
     /// The first matches after `after`, in order.
     pub(super) names: Vec<String>,
@@ -18,14 +20,28 @@ pub(super) struct SortedPage {
     pub(super) total: usize,
     /// How many matches precede the page.
     pub(super) skipped: usize,
+    /// The size of all batches, as a measure of the work.
+    pub(super) scanned_bytes: usize,
 }
 
 impl SortedPage {
     /// A name matches if its last component contains `filter`, ignoring case. A filter with a slash
-    /// may match anywhere.
-    pub(super) fn new(filter: &str, after: Option<&str>) -> SortedPage {
+    /// may match anywhere in the full path, which is `parent`, with its last slash, and the name.
+    pub(super) fn new(parent: &str, filter: &str, after: Option<&str>) -> SortedPage {
+        let (parent, filter) = (lower_case(parent), lower_case(filter));
+        let splits = filter
+            .match_indices('/')
+            .map(|(at, _)| filter.split_at(at + 1));
+        let mut remainders: Vec<String> = splits
+            .filter(|(head, _)| parent.ends_with(head))
+            .map(|(_, rest)| rest.to_owned())
+            .collect();
+        if filter.contains('/') && parent.contains(&filter) {
+            remainders.push(String::new());
+        }
         SortedPage {
-            filter: lower_case(filter),
+            filter,
+            remainders,
             after: after.map(str::to_owned),
             ..SortedPage::default()
         }
@@ -33,6 +49,7 @@ impl SortedPage {
 
     /// Merges a batch of unsorted names into the page.
     pub(super) fn add_batch(&mut self, batch: &str) {
+        self.scanned_bytes += batch.len();
         let mut names = self.matches(batch);
         let matches = names.len();
         if let Some(after) = &self.after {
@@ -55,13 +72,15 @@ impl SortedPage {
             return names.collect();
         }
         let lower = lower_case(batch);
-        if !lower.contains(&self.filter) {
+        if self.remainders.is_empty() && !lower.contains(&self.filter) {
             return Vec::new();
         }
         let spans_components = self.filter.contains('/');
         let is_match = |name: &str| match name.rsplit_once('/') {
             Some((_, last)) if !spans_components => last.contains(&self.filter),
-            _ => name.contains(&self.filter),
+            _ => {
+                name.contains(&self.filter) || self.remainders.iter().any(|it| name.starts_with(it))
+            }
         };
         let pairs = names.zip(lower.split('\0').filter(|name| !name.is_empty()));
         let pairs = pairs.filter(|(_, lower)| is_match(lower));
@@ -117,7 +136,7 @@ mod tests {
         let shuffled: Vec<String> = (0..350).map(|at| format!("n{}", at * 101 % 350)).collect();
         let mut listed: Vec<String> = Vec::new();
         for _ in 0..4 {
-            let mut page = SortedPage::new("", listed.last().map(String::as_str));
+            let mut page = SortedPage::new("/", "", listed.last().map(String::as_str));
             for batch in shuffled.chunks(160) {
                 page.add_batch(&batch.join(SEPARATOR));
             }
@@ -137,8 +156,14 @@ mod tests {
             ("ΟΣ", &["ΟΣΑ"]),
             ("a\0old", &[]),
             ("absent", &[]),
+            ("/app/jobs", &["Jobs", "Jobs/a"]),
+            ("pp/old/j", &["old/jobs-1"]),
+            ("/jobs", &["Jobs", "Jobs/a", "old/jobs-1"]),
+            ("/ap", &["Jobs", "Jobs/a", "old/jobs-1", "İ", "ΟΣΑ"]),
+            ("app", &[]),
+            ("/app/a", &[]),
         ] {
-            let mut page = SortedPage::new(filter, None);
+            let mut page = SortedPage::new("/App/", filter, None);
             page.add_batch(batch);
             assert_eq!(page.names, expected, "{filter}");
         }

@@ -9,18 +9,18 @@ use crate::http::Request;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use replica::Replica;
-use zk_types::{Acl, Stat};
-use znode_tree::AclEntry;
+use zk_types::{Acl, NodeKind, Stat};
+use znode_tree::{AclEntry, Tree};
 
 /// A znode's metadata, which the page polls to notice changes.
 pub(super) async fn stat(admin: &Admin, request: &Request) -> Outcome {
     let viewer = Viewer::of(admin, request).await?;
     let read = move |replica: &Replica, path: &str| {
         let stat = replica.tree().exists(path, &viewer.identities());
-        stat.map_err(Failure::unreadable)
+        let stat = stat.map_err(Failure::unreadable)?;
+        Ok(metadata(replica.tree(), path, &stat))
     };
-    let stat = viewer.read(admin, required(request, "path")?, read).await?;
-    Ok(metadata(&stat))
+    viewer.read(admin, required(request, "path")?, read).await
 }
 
 /// A znode's data, ACL and metadata.
@@ -44,9 +44,9 @@ pub(super) async fn node(admin: &Admin, request: &Request) -> Outcome {
             }
         };
         let acl: Vec<String> = acl.map(entry).collect();
-        Ok((data.cloned(), acl, stat))
+        Ok((data.cloned(), acl, metadata(tree, path, &stat)))
     };
-    let (data, acl, stat) = viewer.read(admin, path, read).await?;
+    let (data, acl, metadata) = viewer.read(admin, path, read).await?;
     let data = data.as_deref().unwrap_or_default();
     let mut fields = vec![
         field("path", path),
@@ -55,23 +55,31 @@ pub(super) async fn node(admin: &Admin, request: &Request) -> Outcome {
         field("acl", acl.join(",")),
         field("acl_entries", Json::from_iter(acl)),
     ];
-    fields.extend(metadata(&stat));
+    fields.extend(metadata);
     Ok(fields)
 }
 
 /// The part of a znode's metadata that listings show.
-pub(super) fn summary(stat: &Stat) -> Fields {
+pub(super) fn summary(tree: &Tree, path: &str, stat: &Stat) -> Fields {
     let owner = stat.ephemeral_owner;
+    let (kind, ttl_ms) = match tree.kind_of(path) {
+        Some(NodeKind::Ephemeral(_)) => ("ephemeral", None),
+        Some(NodeKind::Container) => ("container", None),
+        Some(NodeKind::Ttl(ttl_ms)) => ("ttl", Some(ttl_ms)),
+        Some(NodeKind::Persistent) | None => ("persistent", None),
+    };
     vec![
         field("children", stat.num_children),
         field("bytes", stat.data_length),
         field("owner", (owner.0 != 0).then(|| owner.to_string())),
+        field("kind", kind),
+        field("ttl_ms", ttl_ms),
     ]
 }
 
 /// Zxids are text, because they can have more digits than a JavaScript number.
-fn metadata(stat: &Stat) -> Fields {
-    let mut fields = summary(stat);
+fn metadata(tree: &Tree, path: &str, stat: &Stat) -> Fields {
+    let mut fields = summary(tree, path, stat);
     fields.extend([
         field("version", stat.version),
         field("acl_version", stat.aversion),

@@ -1,5 +1,5 @@
-//! The web console in headless Chromium: its znode views on a large tree, and its other views on an
-//! ensemble.
+//! The web console in headless Chromium: its znode views on a large tree, its other views on an
+//! ensemble, and what it does and says while znodes are replaced and servers stall.
 
 use super::super::report::Report;
 use super::super::{Against, CONFIG_LINES, checks, install};
@@ -27,16 +27,20 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
     let Some(modules) = report.or_skip(install::browser()) else {
         return Ok(());
     };
-    let (server, consoles) = start("console-znodes", 1)?;
+    let (server, consoles) = start("console-znodes", 1, "")?;
     create_orders(&server)?;
     check("znodes.mjs", &modules, server, &consoles, report)?;
-    let (ensemble, consoles) = start("console-ensemble", 3)?;
-    check("ensemble.mjs", &modules, ensemble, &consoles, report)
+    let (ensemble, consoles) = start("console-ensemble", 3, "")?;
+    check("ensemble.mjs", &modules, ensemble, &consoles, report)?;
+    // With this tick, the leader outlasts the stalls.
+    let (ensemble, consoles) = start("console-races", 3, "tickTime=4000\n")?;
+    check("races.mjs", &modules, ensemble, &consoles, report)
 }
 
 /// Starts servers, and returns the URLs of their consoles.
-fn start(name: &str, size: usize) -> Result<(Ensemble, Vec<String>)> {
-    let mut ensemble = Ensemble::prepare(name, size, &format!("{CONFIG_LINES}{SUPER_USER}"))?;
+fn start(name: &str, size: usize, more: &str) -> Result<(Ensemble, Vec<String>)> {
+    let lines = format!("{CONFIG_LINES}{SUPER_USER}{more}");
+    let mut ensemble = Ensemble::prepare(name, size, &lines)?;
     let mut consoles = Vec::new();
     for (index, port) in free_ports(size)?.into_iter().enumerate() {
         let config = ensemble.home(index).join("zoo.cfg");

@@ -4,6 +4,10 @@
 export const NO_NODE = -101;
 export const NO_AUTH = -102;
 export const BAD_VERSION = -103;
+export const NODE_EXISTS = -110;
+
+/** A dialog cannot be closed while it waits for the server, so the wait has an end. */
+const DIALOG_TIMEOUT_MS = 15_000;
 
 /** The super user's header. It is never stored, so a reload signs out. */
 let authorization = '';
@@ -12,12 +16,17 @@ export class RequestError extends Error {
   /**
    * @param {string} message
    * @param {number} [code] ZooKeeper's error code
+   * @param {boolean} [isOutcomeUnknown] Whether the request may have taken effect, or still may.
    */
-  constructor(message, code) {
+  constructor(message, code, isOutcomeUnknown = false) {
     super(message);
     this.code = code;
+    this.isOutcomeUnknown = isOutcomeUnknown;
   }
 }
+
+/** The console's answer did not arrive. A proxy may have sent one of its own. */
+class NoAnswer extends RequestError {}
 
 /** Rethrows anything else, which is a bug. @param {unknown} error */
 export function asRequestError(error) {
@@ -34,7 +43,7 @@ export const isSignedIn = () => authorization !== '';
 export async function authenticate(user, password) {
   // A header is a string of bytes.
   const header = String.fromCharCode(...new TextEncoder().encode(`digest ${user}:${password}`));
-  await get('stat', { path: '/' }, { headers: { authorization: header } });
+  await get('stat', { path: '/' }, { headers: { authorization: header }, signal: AbortSignal.timeout(DIALOG_TIMEOUT_MS) });
   authorization = header;
 }
 
@@ -49,11 +58,19 @@ export function get(route, parameters = {}, options = {}) {
 }
 
 /**
+ * Asks for a change.
  * @param {string} route
  * @param {Record<string, string | number>} parameters
  * @param {string} [body]
  */
-export const post = (route, parameters, body) => get(route, parameters, { method: 'POST', body });
+export async function post(route, parameters, body) {
+  try {
+    return await get(route, parameters, { method: 'POST', body, signal: AbortSignal.timeout(DIALOG_TIMEOUT_MS) });
+  } catch (error) {
+    if (!(error instanceof NoAnswer)) throw error;
+    throw new RequestError('The outcome is unknown: this server has not answered, but may have applied the change, or still may.', undefined, true);
+  }
+}
 
 /** Runs one of Apache's admin commands. Session IDs become text, because a number would round them. @param {string} name */
 export function command(name) {
@@ -72,13 +89,14 @@ async function request(url, options, parse) {
     response = await fetch(url, { headers: authorization ? { authorization } : {}, ...options });
     text = await response.text();
   } catch {
-    throw new RequestError('This server is not responding. Try the console on another server.');
+    throw new NoAnswer('This server is not responding. Try the console on another server.');
   }
   if (response.headers.get('content-type') !== 'application/json') {
-    throw new RequestError(`The request failed with HTTP status ${response.status}.`);
+    const isRefusal = response.status >= 400 && response.status < 500;
+    throw new (isRefusal ? RequestError : NoAnswer)(`The request failed with HTTP status ${response.status}.`);
   }
   const answer = parse(text);
-  if (answer.error) throw new RequestError(sentence(answer.error), answer.code);
+  if (answer.error) throw new RequestError(sentence(answer.error), answer.code, answer.is_outcome_unknown);
   return answer;
 }
 

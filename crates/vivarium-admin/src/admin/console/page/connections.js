@@ -21,11 +21,48 @@ export async function loadConnections() {
 }
 
 /**
+ * @typedef {object} Paths
+ * @property {string[]} paths Those that the user may see.
+ * @property {boolean} exist Whether the session has any, even if they are hidden.
+ * @property {number} pauseMs The time until the next update.
+ */
+
+/** A command lists the paths of all sessions, so its next run waits a millisecond for this many. */
+const PATHS_PER_MS = 20;
+
+/** A live list of a session's paths. */
+class PathList {
+  /** @type {Paths | null} */
+  latest = null;
+  #updateAt = 0;
+
+  /**
+   * @param {string} id The session.
+   * @param {string} name The command.
+   * @param {string} field The field of its answer that has the paths by session.
+   */
+  constructor(id, name, field) {
+    this.id = id;
+    this.name = name;
+    this.field = field;
+  }
+
+  async refresh() {
+    if (performance.now() < this.#updateAt) return;
+    /** @type {[string, string[]][]} */
+    const all = Object.entries((await command(this.name))[this.field]);
+    const own = all.find(([key]) => hexadecimal(key) === this.id)?.[1];
+    const pauseMs = all.reduce((sum, [, paths]) => sum + paths.length, 0) / PATHS_PER_MS;
+    this.#updateAt = performance.now() + pauseMs;
+    this.latest = { paths: own ?? [], exist: own !== undefined, pauseMs };
+  }
+}
+
+/**
  * The ephemeral znodes of a session on any server, and its data watches if it is on this one.
  * @param {string} id
  */
-export async function loadPaths(id) {
-  const [dump, watches] = await Promise.all([command('dump'), command('watches')]);
-  const own = (/** @type {Record<string, string[]>} */ all) => Object.entries(all).find(([key]) => hexadecimal(key) === id)?.[1] ?? [];
-  return { ephemerals: own(dump.session_id_to_ephemeral_paths), watched: own(watches.session_id_to_watched_paths) };
-}
+export const pathsOf = (id) => ({
+  ephemerals: new PathList(id, 'dump', 'session_id_to_ephemeral_paths'),
+  watched: new PathList(id, 'watches', 'session_id_to_watched_paths'),
+});

@@ -24,31 +24,46 @@ export function ask({ title, body, action, submit, isDestructive }) {
   const error = h('p', { class: 'notice bad', role: 'alert', hidden: true });
   const cancel = h('button', { type: 'button', autofocus: isDestructive, onclick: () => dialog.close() }, 'Cancel');
   const confirm = h('button', { class: isDestructive ? 'destructive' : 'primary' }, action);
-  const form = h('form', {}, h('h2', { id: 'dialog-title' }, title), ...body, error, h('footer', {}, cancel, confirm));
+  const waiting = h('span', { class: 'muted', role: 'status', hidden: true }, 'Waiting for the server…');
+  const form = h('form', {}, h('h2', { id: 'dialog-title' }, title), ...body, error, h('footer', {}, waiting, cancel, confirm));
   const dialog = h('dialog', { 'aria-labelledby': 'dialog-title' }, form);
+  let [isPending, isSubmitted] = [false, false];
+  // A request that was sent cannot be cancelled, so the dialog stays until it can show the outcome.
+  const setPending = (/** @type {boolean} */ value) => {
+    isPending = cancel.disabled = value;
+    // Unlike `disabled`, this keeps the focus.
+    confirm.ariaDisabled = value ? 'true' : null;
+    dialog.setAttribute('closedby', value ? 'none' : 'closerequest');
+    waiting.hidden = !value;
+  };
   form.onsubmit = async (event) => {
     event.preventDefault();
-    // Unlike `disabled`, this keeps the focus.
-    if (confirm.ariaDisabled) return;
-    confirm.ariaDisabled = 'true';
+    if (isPending) return;
+    setPending(true);
+    error.hidden = true;
     try {
       await submit();
-      dialog.close('submitted');
+      isSubmitted = true;
+      dialog.close();
     } catch (failure) {
-      error.textContent = visible(asRequestError(failure).message);
+      const { message, isOutcomeUnknown } = asRequestError(failure);
+      error.textContent = visible(message);
+      error.className = `notice ${isOutcomeUnknown ? 'warn' : 'bad'}`;
       error.hidden = false;
     } finally {
-      confirm.ariaDisabled = null;
+      setPending(false);
     }
   };
   document.body.append(dialog);
   dialog.showModal();
   return new Promise((resolve) => {
     dialog.onclose = () => {
+      // In a browser without `closedby`, Escape closes the dialog all the same.
+      if (isPending) return dialog.showModal();
       dialog.remove();
       // The button that opened the dialog may be gone.
       if (document.activeElement === document.body) focusRegion(document.querySelector('.view:not([hidden])'));
-      resolve(dialog.returnValue === 'submitted');
+      resolve(isSubmitted);
     };
   });
 }

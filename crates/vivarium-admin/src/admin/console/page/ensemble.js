@@ -1,7 +1,9 @@
 // The state of the ensemble, and its recent history.
 
 import { NO_AUTH, asRequestError, get } from './api.js';
-import { plural } from './format.js';
+import { h } from './dom.js';
+import { plural, visible } from './format.js';
+import { advice } from './widgets.js';
 
 /**
  * @typedef {object} Status
@@ -81,7 +83,7 @@ export const roleText = (role) => (role === 'unreachable' ? 'disconnected' : rol
 /** A server without a leader still reports the last figures that it had of the others. @param {Member} member */
 export const currentStatus = ({ role, status }) => (role === 'unknown' ? null : status);
 
-/** @returns {{ tone: Tone, label: string, detail: string }} */
+/** @returns {{ tone: Tone, label: string, detail: string | Node }} */
 export function health() {
   const { ensemble, error, isLocked } = state;
   if (isLocked) return { tone: 'warn', label: 'Signed out', detail: error };
@@ -90,12 +92,17 @@ export function health() {
   const reason = availability?.reason ? [`Server ${server}: ${availability.reason.message}.`] : [];
   if (leader === null) {
     const detail = `Server ${server} has no leader, and cannot tell the state of the others.`;
-    return { tone: 'bad', label: 'No leader', detail: [detail, ...reason].join(' ') };
+    return { tone: 'bad', label: 'No leader', detail: advice([detail, ...reason].join(' ')) };
   }
   const small = (availability?.small_voters ?? []).map((id) => `Server ${id} has less memory than the data limit.`);
   const problems = [...reason, ...members.flatMap(problemsOf), ...small];
-  if (ensemble.memory_warning) return { tone: 'bad', label: 'Memory full', detail: [ensemble.memory_warning, ...problems].join(' ') };
-  if (problems.length > 0) return { tone: 'warn', label: 'Degraded', detail: problems.join(' ') };
+  const warning = ensemble.memory_warning;
+  if (warning) {
+    // Only a path has a slash, and its backticks are the user's.
+    const text = warning.includes('/') ? visible(warning) : advice(warning);
+    return { tone: 'bad', label: 'Memory full', detail: h('span', {}, text, ' ', advice(problems.join(' '))) };
+  }
+  if (problems.length > 0) return { tone: 'warn', label: 'Degraded', detail: advice(problems.join(' ')) };
   if (!members.every(isServing)) return { tone: 'good', label: 'Serving', detail: 'The leader does not report on every server.' };
   const detail = members.length === 1 ? 'One server, without replicas.' : `All ${plural(members.length, 'server')} are serving.`;
   return { tone: 'good', label: 'Healthy', detail };

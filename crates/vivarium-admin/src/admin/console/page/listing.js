@@ -4,14 +4,18 @@ import { asRequestError, get } from './api.js';
 
 /**
  * A znode that the user may not read has only a name. In search results, the name is a relative path.
- * @typedef {{ name: string, children?: number, bytes?: number, owner?: string | null }} Entry
+ * @typedef {{ name: string, children?: number, bytes?: number, kind?: import('./znode.js').Kind }} Entry
  */
-/** @typedef {{ total: number, skipped: number, znodes: Entry[] }} Page */
+/** @typedef {{ total: number, skipped: number, scanned_bytes: number, pzxid: string, znodes: Entry[] }} Page */
 
-/** A larger directory is listed again only after a child was created or deleted. */
+/** A larger directory is scanned again only after a child was created or deleted. Until then, only its rows in view are updated. */
 const SMALL_DIRECTORY = 2000;
-/** The pause before an update, as a multiple of the time that the last one took. */
+/** The server accepts 256 KiB of names in a request for rows, and a character has up to three bytes. */
+const ROWS_LENGTH_MAX = 80_000;
+/** The pause before a scan, as a multiple of the time that the last one took. */
 const PAUSE_FACTOR = 10;
+/** A scan also takes long if the server stalls. So its size limits the pause too, to a millisecond for this many bytes. */
+const SCANNED_BYTES_PER_MS = 500;
 
 export class Listing {
   filter = '';
@@ -21,8 +25,9 @@ export class Listing {
   error = null;
   /** The name that precedes each page, up to the current one. @type {string[]} */
   #cursors = [];
-  #pzxid = '';
-  #updateAt = 0;
+  #scanAt = 0;
+  /** Whether the user has asked for a scan, which is then not put off. */
+  #isWanted = false;
   #isLoading = false;
   /** Counts the user's requests, so that the response to an earlier one is dropped. */
   #generation = 0;
@@ -55,14 +60,14 @@ export class Listing {
     this.#turnTo(this.#cursors.slice(0, -1));
   }
 
-  /** Updates the page if that is due. */
+  /** Updates the page as far as that is due. */
   poll() {
-    if (performance.now() >= this.#updateAt) this.#load();
+    this.#load();
   }
 
   reload() {
     this.#generation += 1;
-    this.#pzxid = '';
+    this.#isWanted = true;
     this.#load();
   }
 
@@ -78,28 +83,43 @@ export class Listing {
   async #load() {
     if (this.#isLoading) return;
     this.#isLoading = true;
-    const [generation, began] = [this.#generation, performance.now()];
-    const result = await this.#fetch().catch((error) => ({ page: null, pzxid: '', error: asRequestError(error) }));
+    const generation = this.#generation;
+    const result = await this.#fetch().then(
+      (page) => ({ page, error: null }),
+      (error) => ({ page: null, error: asRequestError(error) }),
+    );
     this.#isLoading = false;
     if (generation !== this.#generation) {
       this.#load();
       return;
     }
-    this.#updateAt = began + (performance.now() - began) * PAUSE_FACTOR;
     // An error without a code is temporary, like an election, so the old page stays.
     if (result.error && !result.error.code && this.page) return;
+    this.#isWanted = false;
     const isSame = JSON.stringify(result.page) === JSON.stringify(this.page) && result.error?.message === this.error?.message;
-    ({ page: this.page, pzxid: this.#pzxid, error: this.error } = result);
+    ({ page: this.page, error: this.error } = result);
     if (!isSame) this.onChange();
   }
 
-  /** @returns {Promise<{ page: Page, pzxid: string, error: null }>} */
+  /** @returns {Promise<Page>} */
   async #fetch() {
     const { path, filter, page } = this;
-    const mayBeLarge = !filter && (!page || page.total > SMALL_DIRECTORY);
-    const pzxid = mayBeLarge ? (await get('stat', { path })).pzxid : '';
-    if (page && mayBeLarge && pzxid === this.#pzxid) return { page, pzxid, error: null };
-    const after = this.#cursors.at(-1);
-    return { page: await get('list', { path, filter, ...(after && { after }) }), pzxid, error: null };
+    if (!page || this.#isWanted) return this.#scan();
+    const isDue = performance.now() >= this.#scanAt;
+    const body = page.znodes.map(({ name }) => name).join('\0');
+    if (filter || page.total <= SMALL_DIRECTORY || body.length > ROWS_LENGTH_MAX) return isDue ? this.#scan() : page;
+    /** @type {{ pzxid: string, znodes: Entry[] }} */
+    const { pzxid, znodes } = await get('rows', { path }, { method: 'POST', body });
+    if (isDue && pzxid !== page.pzxid) return this.#scan();
+    return { ...page, znodes, total: page.total - (page.znodes.length - znodes.length) };
+  }
+
+  async #scan() {
+    const { path, filter } = this;
+    const [after, began] = [this.#cursors.at(-1), performance.now()];
+    /** @type {Page} */
+    const page = await get('list', { path, filter, ...(after && { after }) });
+    this.#scanAt = began + Math.min((performance.now() - began) * PAUSE_FACTOR, page.scanned_bytes / SCANNED_BYTES_PER_MS);
+    return page;
   }
 }

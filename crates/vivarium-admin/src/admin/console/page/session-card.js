@@ -1,22 +1,28 @@
 // The selected session, and its eviction.
 
 import { signIn } from './account.js';
-import { post } from './api.js';
+import { isSignedIn, post } from './api.js';
 import { ask, toast } from './dialog.js';
 import { h } from './dom.js';
 import { bytes, count, duration } from './format.js';
 import { card, facts, pathLink, stored } from './widgets.js';
 
+/** @typedef {import('./connections.js').Paths} Paths */
+
 const PATHS_MAX = 1000;
+/** A list that is updated less often says so. */
+const LIVE_MS = 1000;
 
 /**
  * @param {string} id
  * @param {import('./top.js').Session | undefined} session Known only to the super user.
- * @param {import('./connections.js').Connection | undefined} connection Known only on this server.
- * @param {{ ephemerals: string[], watched: string[] } | null} paths
+ * @param {import('./connections.js').Connection | undefined | null} connection Known only on this server; null while loading.
+ * @param {{ ephemerals: Paths | null, watched: Paths | null }} paths
  */
 export function sessionCard(id, session, connection, paths) {
   const address = (session ?? connection)?.address;
+  const isElsewhere = connection === undefined;
+  const unlisted = isSignedIn() ? 'Not among the sessions listed below' : 'Not on this server. Sign in to look for it on the others.';
   const tools = h(
     'div',
     { class: 'tools' },
@@ -27,7 +33,7 @@ export function sessionCard(id, session, connection, paths) {
     `Session ${id}`,
     [tools],
     facts('facts', [
-      ['Client', address ?? 'Not connected to a server listed below'],
+      ['Client', address ?? (isElsewhere && unlisted)],
       ['Server', session && String(session.server)],
       ['User', session?.user && stored(session.user)],
       ['Timeout', session && duration(session.timeout_ms)],
@@ -38,17 +44,26 @@ export function sessionCard(id, session, connection, paths) {
       ['Outstanding', connection && count(connection.outstanding_requests)],
     ]),
     facts('facts paths', [
-      ['Ephemeral znodes', paths && pathList(paths.ephemerals)],
-      ['Data watches', paths && (connection ? pathList(paths.watched) : 'Listed in the console of its own server')],
+      ['Ephemeral znodes', paths.ephemerals && pathList(paths.ephemerals)],
+      ['Data watches', isElsewhere ? 'Listed only in the console of its own server' : paths.watched && pathList(paths.watched)],
     ]),
   );
 }
 
-/** @param {string[]} paths */
-function pathList(paths) {
-  if (paths.length === 0) return 'None';
+/** @param {Paths} list */
+function pathList({ paths, exist, pauseMs }) {
   const items = [...paths].sort().slice(0, PATHS_MAX).map((path) => h('li', {}, pathLink(path)));
-  return h('ul', {}, ...items, paths.length > PATHS_MAX && h('li', {}, `and ${count(paths.length - PATHS_MAX)} more`));
+  const note = (/** @type {string} */ text) => h('li', { class: 'muted' }, text);
+  const mayHide = exist && !isSignedIn();
+  return h(
+    'ul',
+    {},
+    ...items,
+    paths.length > PATHS_MAX && h('li', {}, `and ${count(paths.length - PATHS_MAX)} more`),
+    paths.length === 0 && h('li', {}, mayHide ? 'Hidden, because they are protected. Sign in to see them.' : 'None'),
+    paths.length > 0 && mayHide && note('Sign in to see any below protected znodes.'),
+    pauseMs > LIVE_MS && note(`Updated about every ${duration(pauseMs + LIVE_MS)}.`),
+  );
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import { signInButton } from './account.js';
 import { asRequestError, get, isSignedIn } from './api.js';
-import { loadConnections, loadPaths } from './connections.js';
+import { loadConnections, pathsOf } from './connections.js';
 import { byId, h, render } from './dom.js';
 import { count, plural } from './format.js';
 import { sessionCard } from './session-card.js';
@@ -40,13 +40,12 @@ let top = null;
 let connections = null;
 let error = '';
 let selected = '';
-/** @type {Awaited<ReturnType<typeof loadPaths>> | null} */
-let paths = null;
+let paths = pathsOf(selected);
 
 /** @param {string} path `/`, or `/` and a session's ID. */
 export function open(path) {
   selected = path.slice(1);
-  paths = null;
+  paths = pathsOf(selected);
   draw();
   if (selected) byId('session').focus();
 }
@@ -56,9 +55,8 @@ export async function refresh() {
   try {
     if (isSignedIn()) top = await get('top');
     if (!top || session) connections = await loadConnections();
-    // These commands list the paths of all sessions, which is too costly to repeat.
-    const loaded = session && !paths && (await loadPaths(session));
-    if (loaded && session === selected) paths = loaded;
+    if (session) await paths.ephemerals.refresh();
+    if (session && connections?.some((it) => it.id === session)) await paths.watched.refresh();
     error = '';
   } catch (failure) {
     error = asRequestError(failure).message;
@@ -70,12 +68,16 @@ function draw() {
   const isSelected = (/** @type {{ id: string }} */ it) => it.id === selected;
   const invitation = h('p', { class: 'notice info' }, 'Sign in to see the sessions of all servers.', signInButton());
   render(byId('session-notices'), error && h('p', { class: 'notice bad' }, error), top ? coverageNotice(top) : !isSignedIn() && invitation);
-  render(byId('session'), selected && sessionCard(selected, top?.sessions.find(isSelected), connections?.find(isSelected), paths));
+  const connection = connections && connections.find(isSelected);
+  const lists = { ephemerals: paths.ephemerals.latest, watched: paths.watched.latest };
+  render(byId('session'), selected && sessionCard(selected, top?.sessions.find(isSelected), connection, lists));
   if (top) {
     const total = top.servers.reduce((sum, { sessions }) => sum + sessions, 0);
     list(sessionTable, top.sessions, total, plural(total, 'connected session'));
   } else if (connections) {
     list(connectionTable, connections, connections.length, `${plural(connections.length, 'connection')} to this server`);
+  } else {
+    byId('session-count').textContent = error ? 'The sessions are unavailable' : 'Loading…';
   }
 }
 

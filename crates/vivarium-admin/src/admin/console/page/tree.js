@@ -7,6 +7,7 @@ import { Listing } from './listing.js';
 import { childOf, lineage, nameOf, parentOf, urlOf } from './paths.js';
 import { keepTabStop, navigateByKey } from './tree-keys.js';
 import { stored } from './widgets.js';
+import { KIND_NAMES } from './znode.js';
 
 /** @typedef {import('./listing.js').Entry} Entry */
 
@@ -57,8 +58,9 @@ function toggle(path) {
   draw();
 }
 
-/** The znode below which the filter searches: the selected one, or the parent of a leaf. */
+/** The znode below which the filter searches: the root for an absolute path, else the selected znode, or the parent of a leaf. */
 function scope() {
+  if (filter.value.startsWith('/')) return '/';
   if (results.filter) return results.path;
   const { page, error } = expanded.get(selected) ?? {};
   return page?.total === 0 || error ? parentOf(selected) : selected;
@@ -83,7 +85,7 @@ function draw() {
 }
 
 function summary() {
-  const found = results.page ? plural(results.page.total, 'match', 'matches') : 'Searching';
+  const found = results.page ? plural(results.page.total, 'match', 'matches') : results.error ? 'Cannot search' : 'Searching';
   return [
     h('span', {}, `${found} below `, stored(results.path)),
     results.path !== '/' && h('button', { class: 'link', onclick: () => search('/') }, 'Search everywhere'),
@@ -136,17 +138,17 @@ function pageRows(listing, level) {
  * @param {number} level
  * @param {boolean} isOpen
  */
-function znodeRow(path, { name, children, bytes: size, owner }, level, isOpen) {
+function znodeRow(path, { name, children, bytes: size, kind = 'persistent' }, level, isOpen) {
   const isExpandable = !results.filter && (isOpen || (children !== 0 && children !== undefined));
   const onclick = (/** @type {MouseEvent} */ event) => {
     event.preventDefault();
     toggle(path);
   };
-  const symbol = children === undefined ? 'lock' : owner ? 'ephemeral' : children === 0 ? 'file' : 'folder';
+  const symbol = children === undefined ? 'lock' : kind !== 'persistent' ? kind : children === 0 ? 'file' : 'folder';
   const attributes = {
     'data-key': path,
     href: urlOf(path),
-    title: visible(path) + (children === undefined ? ' (not world-readable)' : owner ? ' (ephemeral)' : ''),
+    title: visible(path) + (children === undefined ? ' (not world-readable)' : kind !== 'persistent' ? ` (${KIND_NAMES[kind]})` : ''),
     'aria-selected': String(path === selected),
     'aria-expanded': isExpandable && String(isOpen),
   };

@@ -9,6 +9,9 @@ import { urlOf } from './paths.js';
 /** A name or path that a client chose. @param {string} text */
 export const stored = (text) => h('bdi', { class: 'stored' }, visible(text));
 
+/** The server's advice, which has commands and settings in backticks. @param {string} text */
+export const advice = (text) => h('span', {}, ...text.split(/`([^`]+)`/).map((part, index) => (index % 2 ? h('code', {}, part) : part)));
+
 /** @param {string} path */
 export const pathLink = (path) => h('a', { href: urlOf(path) }, stored(path));
 

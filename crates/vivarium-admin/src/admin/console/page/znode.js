@@ -2,6 +2,7 @@
 
 import { get, isSignedIn } from './api.js';
 
+/** @typedef {'persistent' | 'ephemeral' | 'container' | 'ttl'} Kind */
 /**
  * @typedef {object} Znode
  * @property {string} path
@@ -11,6 +12,8 @@ import { get, isSignedIn } from './api.js';
  * @property {boolean} hasDigests Whether the super user loaded it. Others see `x` in place of a digest.
  * @property {number} children
  * @property {string | null} owner The session of an ephemeral znode.
+ * @property {Kind} kind
+ * @property {number | null} ttl_ms
  * @property {number} version
  * @property {number} acl_version
  * @property {number} child_version
@@ -20,6 +23,9 @@ import { get, isSignedIn } from './api.js';
  * @property {string} mzxid
  * @property {string} pzxid
  */
+
+/** @type {Record<Kind, string>} */
+export const KIND_NAMES = { persistent: 'Persistent', ephemeral: 'Ephemeral', container: 'Container', ttl: 'TTL' };
 
 /**
  * @param {string} path

@@ -1,7 +1,7 @@
 // The znodes view: breadcrumbs, the tree, and the selected znode.
 
 import { signInButton } from './account.js';
-import { NO_AUTH, asRequestError } from './api.js';
+import { NO_AUTH, NO_NODE, asRequestError } from './api.js';
 import { createChild, deleteZnode, editAcl } from './changes.js';
 import { showData } from './data-card.js';
 import { byId, h, render } from './dom.js';
@@ -9,7 +9,7 @@ import { count, time, visible } from './format.js';
 import { lineage, nameOf, normalise, urlOf } from './paths.js';
 import { pollTree, reloadTree, reveal } from './tree.js';
 import { badge, card, facts, placeholder, stored } from './widgets.js';
-import { loadZnode } from './znode.js';
+import { KIND_NAMES, loadZnode } from './znode.js';
 
 /** @typedef {import('./znode.js').Znode} Znode */
 
@@ -59,7 +59,7 @@ function draw() {
   render(byId('znode-header'), h('h1', {}, stored(nameOf(path))), ...(znode ? actions(znode) : []));
   render(byId('znode-notice'), znode && error && h('p', { class: 'notice warn' }, `Not up to date. ${error.message}`));
   render(byId('znode-facts'), ...(znode ? [metadata(znode), aclCard(znode)] : [absence()]));
-  showData(znode);
+  showData(path, znode, error?.code === NO_NODE);
 }
 
 function absence() {
@@ -78,7 +78,7 @@ function actions(current) {
   const hasChildren = current.children > 0 && 'Delete its children first';
   const isEphemeral = current.owner !== null && 'An ephemeral znode cannot have children';
   return [
-    isEphemeral && badge('Ephemeral', 'warn'),
+    current.kind !== 'persistent' && badge(KIND_NAMES[current.kind], 'warn'),
     h(
       'div',
       { class: 'tools' },
@@ -95,6 +95,8 @@ function metadata(current) {
     'Metadata',
     [],
     facts('facts', [
+      ['Type', KIND_NAMES[current.kind]],
+      ['TTL', current.ttl_ms !== null && `${count(current.ttl_ms)} ms`],
       ['Created', current.created > 0 && time(current.created)],
       ['Modified', current.changed > 0 && time(current.changed)],
       ['Children', count(current.children)],
