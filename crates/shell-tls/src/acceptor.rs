@@ -259,7 +259,7 @@ impl Worker {
             return self.mailbox.report(ServerEvent::AcceptFailed(error));
         }
         let Pending { which, from, .. } = connection;
-        let stream = Stream::new(connection.stream.into(), connection.session);
+        let stream = Stream::accepted(which, connection.stream.into(), connection.session);
         let accepted = Established::Accepted(which, stream, from);
         let Some(lookup) = lookup else {
             return (self.done)(accepted);

@@ -4,6 +4,7 @@
 mod acceptor;
 mod established;
 mod handshaker;
+mod messages;
 mod stream;
 
 pub use established::Established;

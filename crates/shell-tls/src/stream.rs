@@ -1,6 +1,7 @@
 //! A non-blocking socket that may be encrypted.
 
-use shell_core::Socket;
+use crate::messages::MessageWriter;
+use shell_core::{Listener, Socket};
 use socket2::SockRef;
 use std::io::{self, Read, Write};
 use std::net::Shutdown;
@@ -12,11 +13,25 @@ use tls::Session;
 pub struct Stream<S> {
     socket: S,
     session: Option<Session>,
+    /// Only a client's connection has one. On a link between servers, messages share records.
+    messages: Option<MessageWriter>,
 }
 
 impl<S> Stream<S> {
     pub(crate) fn new(socket: S, session: Option<Session>) -> Stream<S> {
-        Stream { socket, session }
+        Stream {
+            socket,
+            session,
+            messages: None,
+        }
+    }
+
+    pub(crate) fn accepted(which: Listener, socket: S, session: Option<Session>) -> Stream<S> {
+        Stream {
+            socket,
+            session,
+            messages: (which == Listener::Client).then(MessageWriter::default),
+        }
     }
 
     /// Converts the socket, such as into a runtime's type.
@@ -24,7 +39,11 @@ impl<S> Stream<S> {
     /// # Errors
     /// If `convert` fails.
     pub fn try_map<T>(self, convert: impl FnOnce(S) -> io::Result<T>) -> io::Result<Stream<T>> {
-        Ok(Stream::new(convert(self.socket)?, self.session))
+        Ok(Stream {
+            socket: convert(self.socket)?,
+            session: self.session,
+            messages: self.messages,
+        })
     }
 
     /// Whether it uses TLS.
@@ -47,14 +66,18 @@ impl<S: Read + Write> Read for Stream<S> {
     }
 }
 
-/// Shorter slices are joined, because each would cost a TLS record and a system call.
+/// Between servers, shorter slices are joined, because each would cost a TLS record and a system
+/// call.
 const JOINED_BYTES: usize = 64 << 10;
 
 impl<S: Write> Write for Stream<S> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match &mut self.session {
-            None => self.socket.write(bytes),
-            Some(session) => session.write(&mut self.socket, bytes),
+        match (&mut self.session, &mut self.messages) {
+            (None, _) => self.socket.write(bytes),
+            (Some(session), None) => session.write(&mut self.socket, bytes),
+            (Some(session), Some(messages)) => {
+                messages.write(session, &mut self.socket, &[io::IoSlice::new(bytes)])
+            }
         }
     }
 
@@ -62,6 +85,9 @@ impl<S: Write> Write for Stream<S> {
         let Some(session) = &mut self.session else {
             return self.socket.write_vectored(slices);
         };
+        if let Some(messages) = &mut self.messages {
+            return messages.write(session, &mut self.socket, slices);
+        }
         if let Some(first) = slices.first().filter(|first| first.len() >= JOINED_BYTES) {
             return session.write(&mut self.socket, first);
         }
@@ -149,17 +175,4 @@ impl<S> std::fmt::Debug for Stream<S> {
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn reading_stops_at_the_budget_and_continues_with_the_next() {
-        let mut socket = io::Cursor::new(vec![7_u8; READ_BUDGET_BYTES + 1]);
-        let mut buffer = vec![0_u8; 2 * READ_BUDGET_BYTES];
-        let mut budget = ReadBudget::new(&mut socket);
-        assert_eq!(budget.read(&mut buffer).unwrap(), READ_BUDGET_BYTES);
-        let error = budget.read(&mut buffer).unwrap_err();
-        assert_eq!(error.kind(), io::ErrorKind::Interrupted);
-        assert_eq!(ReadBudget::new(&mut socket).read(&mut buffer).unwrap(), 1);
-    }
-}
+mod tests;

@@ -10,12 +10,19 @@ use std::io::{self, Read, Write};
 /// The state of one encrypted connection. It owns no socket: each call borrows one.
 pub struct Session {
     connection: Box<Connection>,
+    /// The records of [`Session::encrypt`], which precede any that rustls holds. rustls keeps each
+    /// record apart, and writes only 64 of them at a time.
+    records: Vec<u8>,
+    /// How much of `records` the socket has accepted.
+    written: usize,
 }
 
 impl Session {
     pub(crate) fn new(connection: Connection) -> Session {
         Session {
             connection: Box::new(connection),
+            records: Vec::new(),
+            written: 0,
         }
     }
 
@@ -85,9 +92,25 @@ impl Session {
         }
     }
 
+    /// Encrypts bytes as records that hold nothing else, and buffers them until [`Session::flush`].
+    /// The caller limits how much is buffered.
+    ///
+    /// # Errors
+    /// When the connection is broken.
+    #[doc(hidden)]
+    pub fn encrypt(&mut self, bytes: &[u8]) -> io::Result<()> {
+        for content in bytes.chunks(RECORD_BYTES) {
+            self.connection.writer().write_all(content)?;
+            while self.connection.wants_write() {
+                self.connection.write_tls(&mut self.records)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Whether encrypted bytes are buffered.
     pub fn is_unsent(&self) -> bool {
-        self.connection.wants_write()
+        !self.records.is_empty() || self.connection.wants_write()
     }
 
     /// Writes the buffered encrypted bytes.
@@ -95,6 +118,14 @@ impl Session {
     /// # Errors
     /// `WouldBlock` when the socket is full, and when the connection is broken.
     pub fn flush(&mut self, socket: &mut impl Write) -> io::Result<()> {
+        while self.written < self.records.len() {
+            match socket.write(&self.records[self.written..])? {
+                0 => return Err(io::ErrorKind::WriteZero.into()),
+                written => self.written += written,
+            }
+        }
+        // An idle connection keeps no buffer.
+        (self.records, self.written) = (Vec::new(), 0);
         while self.connection.wants_write() {
             if self.connection.write_tls(socket)? == 0 {
                 return Err(io::ErrorKind::WriteZero.into());
@@ -174,6 +205,8 @@ pub fn wants_tls(first: &[u8]) -> bool {
     first.starts_with(&[ALERT, MAJOR_VERSION])
 }
 
+/// The most plain text that one record holds.
+const RECORD_BYTES: usize = 16 << 10;
 const HANDSHAKE: u8 = 0x16;
 const ALERT: u8 = 0x15;
 const MAJOR_VERSION: u8 = 3;

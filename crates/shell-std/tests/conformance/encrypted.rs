@@ -51,6 +51,35 @@ pub(super) async fn replies_that_exceed_the_socket_buffers_arrive_over_tls(shell
     server.stop();
 }
 
+/// kazoo and Apache's C client read one message each time that their socket is readable.
+pub(super) async fn a_tls_record_ends_with_each_message(shell: Shell) {
+    let home = tempfile::tempdir().unwrap();
+    let server = shell.serve(with_tls(home.path()));
+    create(&connect(&server).await, "/large", &vec![7; 100_000]).await;
+    let mut client = open_session(server.address);
+    let mut get_and_watch = get_large(1);
+    *get_and_watch.last_mut().unwrap() = 1;
+    // A `setData` with no data and any version.
+    let [header, rest] = [&[2, 5, 6][..], &[0, -1]]
+        .map(|numbers| Vec::from_iter(numbers.iter().copied().flat_map(i32::to_be_bytes)));
+    let clear = framed(&[&header[..], b"/large", &rest].concat());
+    let small_reads = (3..=300).flat_map(get_large).collect();
+    let requests = [get_and_watch, clear, small_reads].concat();
+    client.write_all(&requests).unwrap();
+    // The xid of an event is -1.
+    for xid in [1, -1].into_iter().chain(2..=300_i32) {
+        let mut message = client.read_record();
+        let length = u32::from_be_bytes(*message.first_chunk().unwrap());
+        let length = 4 + usize::try_from(length).unwrap();
+        while message.len() < length {
+            message.extend(client.read_record());
+        }
+        assert_eq!(message[4..8], xid.to_be_bytes());
+        assert_eq!(message.len(), length, "a record goes on after xid {xid}");
+    }
+    server.stop();
+}
+
 pub(super) async fn the_secure_port_refuses_plain_text_and_reports_it(shell: Shell) {
     let (home, secure) = (tempfile::tempdir().unwrap(), reserve_port());
     let mut settings = with_tls(home.path());

@@ -59,6 +59,7 @@ macro_rules! encrypted {
         tests!($shell, encrypted:
             a_certificate_is_an_identity_and_plain_text_shares_its_port,
             replies_that_exceed_the_socket_buffers_arrive_over_tls,
+            a_tls_record_ends_with_each_message,
             the_secure_port_refuses_plain_text_and_reports_it,
             an_ensemble_replicates_over_tls,
         );

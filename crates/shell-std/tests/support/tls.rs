@@ -52,6 +52,21 @@ impl TlsClient {
         Ok(self)
     }
 
+    /// The content of the next TLS record. The session must hold no unread bytes.
+    pub(crate) fn read_record(&mut self) -> Vec<u8> {
+        let mut record = vec![0; 5];
+        self.socket.read_exact(&mut record).unwrap();
+        let length = usize::from(u16::from_be_bytes([record[3], record[4]]));
+        record.resize(5 + length, 0);
+        self.socket.read_exact(&mut record[5..]).unwrap();
+        let mut content = vec![0; length];
+        let read = self
+            .session
+            .read(&mut io::Cursor::new(record), &mut content);
+        content.truncate(read.unwrap());
+        content
+    }
+
     pub(crate) fn read_frame(&mut self) -> Vec<u8> {
         let mut length = [0; 4];
         self.read_exact(&mut length).unwrap();
