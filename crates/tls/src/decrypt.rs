@@ -1,9 +1,10 @@
 //! Password-based decryption of keys and certificates, and MAC verification of PKCS #12 stores.
 //!
 //! Sources: RFC 8018 for PBES2, which today's tools write; RFC 7292, appendix B, for what Java 8
-//! and OpenSSL 1 wrote.
+//! and OpenSSL 1 wrote; RFC 9579 for PBMAC1.
 
-use crate::asn1::{DerReader, SEQUENCE, as_der};
+use crate::asn1::{DerReader, INTEGER, OID, SEQUENCE, as_der};
+use crate::hashes::Hash;
 use aes::{Aes128, Aes192, Aes256};
 use cbc::Decryptor;
 use cbc::cipher::block_padding::Pkcs7;
@@ -13,7 +14,6 @@ use des::{Des, TdesEde3};
 use md5::{Digest, Md5};
 use rc2::Rc2;
 use rc4::{Rc4, StreamCipher};
-use ring::{digest, hmac, pbkdf2};
 use std::num::NonZeroU32;
 
 /// Decrypts bytes with the scheme in an `AlgorithmIdentifier`.
@@ -25,10 +25,14 @@ pub(crate) fn decrypt(
     let name = algorithm.oid()?;
     let mut parameters = algorithm.inner()?;
     if name == PBES2 {
+        // Java 8 to 10 repeat the whole algorithm identifier in the place of the parameters.
+        if parameters.optional(OID)?.is_some() {
+            parameters = parameters.inner()?;
+        }
         let key = parameters.inner()?;
         let mut cipher = parameters.inner()?;
         let (name, iv) = (cipher.oid()?, cipher.bytes()?);
-        let key = |length| pbkdf2_key(key, password, length);
+        let key = |length| pbkdf2_key(key, password, Some(length));
         return match name {
             AES_128 => decrypt_cbc::<Aes128>(&key(16)?, iv, encrypted),
             AES_192 => decrypt_cbc::<Aes192>(&key(24)?, iv, encrypted),
@@ -44,19 +48,29 @@ pub(crate) fn decrypt(
         let hash = (1..rounds.get()).fold(first.finalize(), |hash, _| Md5::digest(hash));
         return decrypt_cbc::<Des>(&hash[..8], &hash[8..], encrypted);
     }
-    let derive = |purpose, length| {
-        let hash = &digest::SHA1_FOR_LEGACY_USE_ONLY;
-        derive(hash, purpose, password, salt, rounds, length)
+    let decrypt_with = |password: Vec<u8>| {
+        let derive = |purpose, length| derive(Hash::SHA1, purpose, &password, salt, rounds, length);
+        let (key, iv) = (|length| derive(PURPOSE_KEY, length), derive(PURPOSE_IV, 8));
+        match name {
+            SHA1_AND_TRIPLE_DES => decrypt_cbc::<TdesEde3>(&key(24), &iv, encrypted),
+            SHA1_AND_RC2_128 => decrypt_cbc::<Rc2>(&key(16), &iv, encrypted),
+            SHA1_AND_RC2_40 => decrypt_cbc::<Rc2>(&key(5), &iv, encrypted),
+            SHA1_AND_RC4_128 => decrypt_rc4(&key(16), encrypted),
+            SHA1_AND_RC4_40 => decrypt_rc4(&key(5), encrypted),
+            _ => Err(UNSUPPORTED),
+        }
     };
-    let iv = derive(PURPOSE_IV, 8);
-    match name {
-        SHA1_AND_TRIPLE_DES => decrypt_cbc::<TdesEde3>(&derive(PURPOSE_KEY, 24), &iv, encrypted),
-        SHA1_AND_RC2_128 => decrypt_cbc::<Rc2>(&derive(PURPOSE_KEY, 16), &iv, encrypted),
-        SHA1_AND_RC2_40 => decrypt_cbc::<Rc2>(&derive(PURPOSE_KEY, 5), &iv, encrypted),
-        SHA1_AND_RC4_128 => decrypt_rc4(&derive(PURPOSE_KEY, 16), encrypted),
-        SHA1_AND_RC4_40 => decrypt_rc4(&derive(PURPOSE_KEY, 5), encrypted),
-        _ => Err(UNSUPPORTED),
-    }
+    let mut attempts = encodings(password).map(decrypt_with);
+    let outcome = attempts.find(|outcome| *outcome != Err(WRONG_PASSWORD));
+    outcome.unwrap_or(Err(WRONG_PASSWORD))
+}
+
+/// The bytes that PKCS #12 derives keys from: UTF-16 with a terminator. For an empty password, some
+/// tools leave the terminator out, so both are tried, as in Java.
+fn encodings(password: &str) -> impl Iterator<Item = Vec<u8>> {
+    let terminated = password.encode_utf16().chain([0]);
+    let terminated = terminated.flat_map(u16::to_be_bytes).collect();
+    std::iter::once(terminated).chain(password.is_empty().then(Vec::new))
 }
 
 /// Decrypts a PEM block in OpenSSL's traditional format. `info` is its `DEK-Info` header:
@@ -88,24 +102,26 @@ pub(crate) fn verify_mac(
     content: &[u8],
     password: &str,
 ) -> Result<bool, &'static str> {
-    let mut hash = mac_data.inner()?;
-    let algorithm = match hash.inner()?.oid()? {
-        SHA1 => hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
-        SHA256 => hmac::HMAC_SHA256,
-        SHA384 => hmac::HMAC_SHA384,
-        SHA512 => hmac::HMAC_SHA512,
-        _ => return Err(UNSUPPORTED),
-    };
-    let expected = hash.bytes()?;
+    let mut digest = mac_data.inner()?;
+    let (mut algorithm, expected) = (digest.inner()?, digest.bytes()?);
+    let name = algorithm.oid()?;
+    if name == PBMAC1 {
+        let mut parameters = algorithm.inner()?;
+        let key = pbkdf2_key(parameters.inner()?, password, None)?;
+        let hash = Hash::named(parameters.inner()?.oid()?).ok_or(UNSUPPORTED)?;
+        return Ok(hash.keyed(&key)(content) == expected);
+    }
+    let hash = Hash::named(name).ok_or(UNSUPPORTED)?;
     let salt = mac_data.bytes()?;
     let rounds = match mac_data.is_empty() {
         true => NonZeroU32::MIN,
         false => rounds(mac_data.number()?)?,
     };
-    let hash = algorithm.digest_algorithm();
-    let key = derive(hash, PURPOSE_MAC, password, salt, rounds, hash.output_len());
-    let key = hmac::Key::new(algorithm, &key);
-    Ok(hmac::verify(&key, content, expected).is_ok())
+    let length = hash.digest(&[]).len();
+    Ok(encodings(password).any(|password| {
+        let key = derive(hash, PURPOSE_MAC, &password, salt, rounds, length);
+        hash.keyed(&key)(content) == expected
+    }))
 }
 
 fn decrypt_cbc<C: BlockCipherDecrypt + KeyInit>(
@@ -131,74 +147,68 @@ fn require_sequence(plaintext: Vec<u8>) -> Result<Vec<u8>, &'static str> {
     is_sequence.then_some(plaintext).ok_or(WRONG_PASSWORD)
 }
 
+/// Derives a key as in RFC 8018, section 5.2. The parameters state its length, unless a cipher
+/// implies one.
 fn pbkdf2_key(
     mut derivation: DerReader<'_>,
     password: &str,
-    length: usize,
+    implied_length: Option<usize>,
 ) -> Result<Vec<u8>, &'static str> {
     if derivation.oid()? != PBKDF2 {
         return Err(UNSUPPORTED);
     }
     let mut parameters = derivation.inner()?;
     let (salt, rounds) = (parameters.bytes()?, rounds(parameters.number()?)?);
-    let mut algorithm = pbkdf2::PBKDF2_HMAC_SHA1;
-    while !parameters.is_empty() {
-        // Skip the optional key length, which the cipher implies.
-        let Ok(name) = parameters.inner()?.oid() else {
-            continue;
-        };
-        algorithm = match name {
-            HMAC_SHA1 => pbkdf2::PBKDF2_HMAC_SHA1,
-            HMAC_SHA256 => pbkdf2::PBKDF2_HMAC_SHA256,
-            HMAC_SHA384 => pbkdf2::PBKDF2_HMAC_SHA384,
-            HMAC_SHA512 => pbkdf2::PBKDF2_HMAC_SHA512,
-            _ => return Err(UNSUPPORTED),
-        };
-    }
-    let mut key = vec![0; length];
-    pbkdf2::derive(algorithm, rounds, salt, password.as_bytes(), &mut key);
-    Ok(key)
+    let stated_length = match parameters.optional(INTEGER)? {
+        // A short key would let a wrong password pass, and a long one takes long to derive.
+        Some(&[length @ 20..=127] | &[0, length @ 128..=255]) => Some(usize::from(length)),
+        _ => None,
+    };
+    let length = implied_length.or(stated_length).ok_or(UNSUPPORTED)?;
+    let hash = match parameters.is_empty() {
+        true => Hash::SHA1,
+        false => Hash::named(parameters.inner()?.oid()?).ok_or(UNSUPPORTED)?,
+    };
+    let hmac = hash.keyed(password.as_bytes());
+    let block = |number: u32| {
+        let mut last = hmac(&[salt, &number.to_be_bytes()].concat());
+        let mut block = last.clone();
+        for _ in 1..rounds.get() {
+            last = hmac(&last);
+            for (byte, next) in block.iter_mut().zip(&last) {
+                *byte ^= next;
+            }
+        }
+        block
+    };
+    Ok((1..).flat_map(block).take(length).collect())
 }
 
 /// Derives key material as in RFC 7292, appendix B.2. The comments use its notation.
 fn derive(
-    hash: &'static digest::Algorithm,
+    hash: Hash,
     purpose: u8,
-    password: &str,
+    password: &[u8],
     salt: &[u8],
     rounds: NonZeroU32,
     length: usize,
 ) -> Vec<u8> {
-    let block = hash.block_len();
+    let block = hash.block_bytes();
     let fill = |bytes: &[u8]| -> Vec<u8> {
         let length = bytes.len().next_multiple_of(block);
         bytes.iter().copied().cycle().take(length).collect()
     };
-    let password: Vec<u8> = password
-        .encode_utf16()
-        .chain([0])
-        .flat_map(u16::to_be_bytes)
-        .collect();
     // I = S || P
-    let mut input = [fill(salt), fill(&password)].concat();
+    let mut input = [fill(salt), fill(password)].concat();
     let mut derived = Vec::new();
     while derived.len() < length {
-        let mut context = digest::Context::new(hash);
-        context.update(&vec![purpose; block]);
-        context.update(&input);
-        let mut last = context.finish();
+        let mut last = hash.digest(&[&vec![purpose; block][..], &input].concat());
         for _ in 1..rounds.get() {
-            last = digest::digest(hash, last.as_ref());
+            last = hash.digest(&last);
         }
-        derived.extend(last.as_ref());
+        derived.extend_from_slice(&last);
         // I_j = (I_j + B + 1) mod 2^v
-        let addend = last
-            .as_ref()
-            .iter()
-            .copied()
-            .cycle()
-            .take(block)
-            .collect::<Vec<u8>>();
+        let addend: Vec<u8> = last.into_iter().cycle().take(block).collect();
         for part in input.chunks_mut(block) {
             let mut carry = 1;
             for (byte, addend) in part.iter_mut().zip(&addend).rev() {
@@ -225,18 +235,11 @@ const PURPOSE_MAC: u8 = 3;
 
 const PBES2: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.5.13");
 const PBKDF2: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.5.12");
+const PBMAC1: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.5.14");
 const AES_128: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.16.840.1.101.3.4.1.2");
 const AES_192: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.16.840.1.101.3.4.1.22");
 const AES_256: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.16.840.1.101.3.4.1.42");
 const TRIPLE_DES: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.3.7");
-const HMAC_SHA1: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.2.7");
-const HMAC_SHA256: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.2.9");
-const HMAC_SHA384: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.2.10");
-const HMAC_SHA512: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.2.11");
-const SHA1: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.14.3.2.26");
-const SHA256: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.16.840.1.101.3.4.2.1");
-const SHA384: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.16.840.1.101.3.4.2.2");
-const SHA512: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.16.840.1.101.3.4.2.3");
 const MD5_AND_DES: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.5.3");
 const SHA1_AND_RC4_128: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.12.1.1");
 const SHA1_AND_RC4_40: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.12.1.2");

@@ -3,6 +3,7 @@
 //!
 //! Source: the class comments of `sun.security.provider.JavaKeyStore` and `KeyProtector`.
 
+use crate::pem;
 use pkcs8::der::asn1::{AnyRef, OctetStringRef};
 use pkcs8::der::{Decode, Error, Reader as _};
 use sha1::{Digest, Sha1};
@@ -26,9 +27,6 @@ pub(crate) fn is_jks(bytes: &[u8]) -> bool {
 pub(crate) fn read(bytes: &[u8], password: Option<&str>) -> Result<Entries, &'static str> {
     let mut rest = Reader(bytes);
     let _magic = rest.u32()?;
-    if password.is_some_and(|password| !verify_mac(bytes, password)) {
-        return Err("its password is wrong, or the file is damaged");
-    }
     let version = rest.u32()?;
     if !matches!(version, 1 | 2) {
         return Err("its version is unknown");
@@ -53,19 +51,23 @@ pub(crate) fn read(bytes: &[u8], password: Option<&str>) -> Result<Entries, &'st
             _ => return Err("it holds an entry that is neither a key nor a certificate"),
         }
     }
+    // Like Java, this ignores what follows the hash, such as a newline.
+    let content = &bytes[..bytes.len() - rest.0.len()];
+    if let Some(password) = password
+        && rest.take(HASH_BYTES)? != mac(content, password)
+    {
+        return Err("its password is wrong, or the file is damaged");
+    }
     Ok(entries)
 }
 
-/// Whether the hash at the end of a store is valid for its content and this password.
-fn verify_mac(bytes: &[u8], password: &str) -> bool {
-    let Some((content, mac)) = bytes.split_last_chunk::<HASH_BYTES>() else {
-        return false;
-    };
+/// The hash that follows the content of a store.
+fn mac(content: &[u8], password: &str) -> [u8; HASH_BYTES] {
     let hash = Sha1::new()
         .chain_update(utf_16(password))
         .chain_update(SALT)
         .chain_update(content);
-    hash.finalize()[..] == mac[..]
+    hash.finalize().into()
 }
 
 /// Decrypts a private key, which is stored as a salt, the key XORed with a hash chain, and a
@@ -131,10 +133,14 @@ impl<'a> Reader<'a> {
     }
 
     fn certificate(&mut self, version: u32) -> Result<Vec<u8>, &'static str> {
-        if version == 2 && self.text()? != b"X.509" {
-            return Err("it holds a certificate that is not X.509");
+        // keytool writes `X.509`, and cert-manager `X509`. Java accepts both, in any case.
+        if version == 2 && !matches!(&self.text()?.to_ascii_uppercase()[..], b"X.509" | b"X509") {
+            return Err(
+                "it holds a certificate whose type is neither X.509 nor X509; \
+                        create the store again with keytool, or use a PEM file",
+            );
         }
-        self.block().map(<[u8]>::to_vec)
+        pem::stored_certificate(self.block()?)
     }
 }
 
@@ -152,10 +158,15 @@ mod tests {
 
     /// Writes a store as Java does.
     fn store(entries: &Entries, password: &str) -> Vec<u8> {
+        store_with_type(entries, password, "X.509")
+    }
+
+    fn store_with_type(entries: &Entries, password: &str, name: &str) -> Vec<u8> {
+        let name = [&[0, u8::try_from(name.len()).unwrap()], name.as_bytes()].concat();
         let number = |number: usize| u32::try_from(number).unwrap().to_be_bytes().to_vec();
         let block = |bytes: &[u8]| [number(bytes.len()), bytes.to_vec()].concat();
         let head = |kind| [number(kind), b"\0\x01a".to_vec(), vec![0; 8]].concat();
-        let certificate = |bytes: &Vec<u8>| [b"\0\x05X.509".to_vec(), block(bytes)].concat();
+        let certificate = |bytes: &Vec<u8>| [name.clone(), block(bytes)].concat();
         let count = entries.keys.len() + entries.trusted.len();
         let mut store = [MAGIC.to_vec(), number(2), number(count)].concat();
         for (key, chain) in &entries.keys {
@@ -198,6 +209,37 @@ mod tests {
             [&[tag][..], &length, content].concat()
         };
         value(0x30, &[value(0x30, &[]), value(0x04, &data)].concat())
+    }
+
+    fn trusting(certificate: &[u8]) -> Entries {
+        Entries {
+            keys: Vec::new(),
+            trusted: vec![certificate.to_vec()],
+        }
+    }
+
+    #[test]
+    fn the_certificate_type_is_spelt_in_any_way_that_java_accepts() {
+        let entries = trusting(&[0x30, 0]);
+        let read_as = |name| read(&store_with_type(&entries, "p", name), Some("p"));
+        for name in ["X.509", "X509", "x.509", "x509"] {
+            assert_eq!(read_as(name).as_ref(), Ok(&entries), "{name}");
+        }
+        assert!(read_as("SDSI").unwrap_err().contains("X509"));
+    }
+
+    #[test]
+    fn a_certificate_in_a_store_may_be_pem() {
+        let pem = b"-----BEGIN CERTIFICATE-----\nMAA=\n-----END CERTIFICATE-----\n";
+        let store = store(&trusting(pem), "p");
+        assert_eq!(read(&store, Some("p")), Ok(trusting(&[0x30, 0])));
+    }
+
+    #[test]
+    fn bytes_after_the_end_of_a_store_are_ignored() {
+        let entries = trusting(&[0x30, 0]);
+        let store = [store(&entries, "p"), b"\n".to_vec()].concat();
+        assert_eq!(read(&store, Some("p")), Ok(entries));
     }
 
     fn bytes() -> impl Strategy<Value = Vec<u8>> {

@@ -10,6 +10,7 @@ mod error;
 mod expiry;
 #[doc(hidden)]
 pub mod fuzzing;
+mod hashes;
 mod hosts;
 mod jks;
 mod keys;

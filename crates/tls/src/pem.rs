@@ -1,7 +1,7 @@
 //! PEM files, read as leniently as Apache reads them: blocks need not start on a line of their own,
 //! lines may have any length, and text between blocks is ignored.
 
-use crate::asn1::DerReader;
+use crate::asn1::{DerReader, SEQUENCE};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use text_file::check_line;
@@ -47,6 +47,15 @@ pub(crate) fn check_encoding(text: &str) -> Result<(), String> {
 pub(crate) fn certificates(text: &str) -> Result<Vec<Vec<u8>>, &'static str> {
     let first = |block: Block<'_>| Ok(DerReader::of(&block.decode()?)?.raw_tlv()?.to_vec());
     blocks(text, "CERTIFICATE").map(first).collect()
+}
+
+/// A certificate from a JKS or PKCS #12 store, as DER. Java also accepts PEM there.
+pub(crate) fn stored_certificate(bytes: &[u8]) -> Result<Vec<u8>, &'static str> {
+    if bytes.first() == Some(&SEQUENCE) {
+        return Ok(bytes.to_vec());
+    }
+    let decoded = certificates(&String::from_utf8_lossy(bytes))?;
+    Ok(decoded.into_iter().next().unwrap_or_else(|| bytes.to_vec()))
 }
 
 impl Block<'_> {

@@ -2,8 +2,9 @@
 //!
 //! Source: RFC 7292. The attribute that marks trusted certificates is a Java extension.
 
-use crate::asn1::{DerReader, as_der};
+use crate::asn1::{DerReader, OCTET_STRING, as_der};
 use crate::decrypt::{decrypt, verify_mac};
+use crate::pem;
 use der::asn1::ObjectIdentifier;
 
 /// The decrypted contents of a store.
@@ -21,6 +22,8 @@ pub(crate) struct Entry {
     pub(crate) der: Vec<u8>,
     /// The `localKeyId`, which pairs a key with its certificate.
     pub(crate) key_id: Option<Vec<u8>>,
+    /// The `friendlyName` in lower case, which also pairs them.
+    pub(crate) alias: Option<String>,
     /// Whether the certificate has Java's trust attribute.
     pub(crate) is_trusted: bool,
 }
@@ -88,10 +91,11 @@ impl Archive {
                 }
                 CERTIFICATE => {
                     let mut value = value.inner()?;
-                    if value.oid()? != X509 {
-                        return Err("it holds a certificate that is not X.509");
-                    }
-                    entry.der = value.inner()?.bytes()?.to_vec();
+                    // As in Java, the value's tag decides, and not the name of its type.
+                    let _type = value.raw_tlv()?;
+                    let bytes = value.inner()?.optional(OCTET_STRING)?;
+                    let bytes = bytes.ok_or("it holds a certificate that is not X.509")?;
+                    entry.der = pem::stored_certificate(bytes)?;
                     self.certificates.push(entry);
                 }
                 // Revocation lists and secret keys are ignored.
@@ -106,9 +110,15 @@ impl Entry {
     fn read_attributes(&mut self, mut attributes: DerReader<'_>) -> Result<(), &'static str> {
         while !attributes.is_empty() {
             let mut attribute = attributes.inner()?;
-            match attribute.oid()? {
-                KEY_ID => self.key_id = Some(attribute.inner()?.bytes()?.to_vec()),
-                TRUSTED => self.is_trusted = true,
+            // A name that the library cannot represent is as unknown as any other.
+            match attribute.oid() {
+                Ok(KEY_ID) => self.key_id = Some(attribute.inner()?.bytes()?.to_vec()),
+                Ok(FRIENDLY_NAME) => {
+                    let (units, _) = attribute.inner()?.bytes()?.as_chunks();
+                    let units = Vec::from_iter(units.iter().copied().map(u16::from_be_bytes));
+                    self.alias = Some(String::from_utf16_lossy(&units).to_lowercase());
+                }
+                Ok(TRUSTED) => self.is_trusted = true,
                 _ => {}
             }
         }
@@ -121,7 +131,7 @@ const ENCRYPTED_DATA: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.1
 const KEY: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.12.10.1.1");
 const ENCRYPTED_KEY: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.12.10.1.2");
 const CERTIFICATE: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.12.10.1.3");
-const X509: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.9.22.1");
+const FRIENDLY_NAME: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.9.20");
 const KEY_ID: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.9.21");
 const TRUSTED: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.16.840.1.113894.746875.1.1");
 
@@ -182,6 +192,21 @@ mod tests {
         assert_eq!(expected.keys.len(), 1);
         let archive = read(&store, "changeit").unwrap();
         assert_eq!(format!("{archive:?}"), format!("{expected:?}"));
+    }
+
+    /// Java 8 to 10 repeat the whole algorithm identifier of PBES2 in the place of its parameters.
+    #[test]
+    fn the_parameters_of_pbes2_may_be_wrapped_twice() {
+        let pem = include_str!("../tests/stores/client.pem");
+        let block = crate::pem::blocks(pem, "PRIVATE KEY").next().unwrap();
+        let block = block.decode().unwrap();
+        let mut fields = DerReader::of(&block).unwrap().inner().unwrap();
+        let (algorithm, encrypted) = (fields.raw_tlv().unwrap(), fields.bytes().unwrap());
+        let once = || DerReader::of(algorithm).unwrap().inner().unwrap();
+        let twice = [once().raw_tlv().unwrap(), algorithm].concat();
+        let expected = decrypt(once(), encrypted, "changeit").unwrap();
+        let key = decrypt(DerReader::of(&twice).unwrap(), encrypted, "changeit");
+        assert_eq!(key, Ok(expected));
     }
 
     proptest! {

@@ -149,8 +149,12 @@ impl StoreContents {
 /// Builds a key's chain, leaf first, by following issuer names. PKCS #12 stores certificates
 /// unordered.
 fn chain_of(key: &pkcs12::Entry, certificates: &[pkcs12::Entry]) -> Vec<Vec<u8>> {
-    let is_own = |entry: &&pkcs12::Entry| key.key_id.is_some() && entry.key_id == key.key_id;
-    let Some(leaf) = certificates.iter().find(is_own).or(certificates.first()) else {
+    // As in Java, the ID counts before the alias. Among equals, the first certificate wins.
+    let likeness = |entry: &&pkcs12::Entry| {
+        let has_id = key.key_id.is_some() && entry.key_id == key.key_id;
+        (has_id, key.alias.is_some() && entry.alias == key.alias)
+    };
+    let Some(leaf) = certificates.iter().rev().max_by_key(likeness) else {
         return Vec::new();
     };
     let parsed = certificates.iter().map(|it| Certificate::parse(&it.der));
@@ -191,6 +195,43 @@ const OTHER_PASSWORD: &str =
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::asn1::{OCTET_STRING, OID, SEQUENCE, encode};
+    use der::asn1::ObjectIdentifier;
+
+    /// A sequence of an OID and a value with this tag.
+    fn named(name: &str, tag: u8, value: &[u8], rest: &[u8]) -> Vec<u8> {
+        let name = encode(OID, &[ObjectIdentifier::new_unwrap(name).as_bytes()]);
+        encode(SEQUENCE, &[&name, &encode(tag, &[value]), rest])
+    }
+
+    /// An unencrypted PKCS #12 store with one key and two certificates, which have no `localKeyId`.
+    #[test]
+    fn a_key_finds_its_certificate_by_its_friendly_name_in_any_case() {
+        let bag = |kind: &str, value: &[u8], letter: u8| {
+            let name = named("1.2.840.113549.1.9.20", 0x31, &[0x1e, 2, 0, letter], &[]);
+            let kind = format!("1.2.840.113549.1.12.10.1.{kind}");
+            named(&kind, 0xa0, value, &encode(0x31, &[&name]))
+        };
+        let certificate = |number| {
+            let der = [OCTET_STRING, 3, SEQUENCE, 1, number];
+            named("1.2.840.113549.1.9.22.1", 0xa0, &der, &[])
+        };
+        let data = |content: &[&[u8]]| {
+            let content = encode(OCTET_STRING, &[&encode(SEQUENCE, content)]);
+            named("1.2.840.113549.1.7.1", 0xa0, &content, &[])
+        };
+        let bags = data(&[
+            &bag("3", &certificate(1), b'a'),
+            &bag("3", &certificate(2), b'b'),
+            &bag("1", &[SEQUENCE, 0], b'B'),
+        ]);
+        let contents = StoreContents {
+            kind: Some(StoreKind::Pkcs12),
+            bytes: encode(SEQUENCE, &[&[2, 1, 3], &data(&[&bags])]),
+            password: None,
+        };
+        assert_eq!(contents.keys().unwrap()[0].chain, [[SEQUENCE, 1, 2]]);
+    }
 
     #[test]
     fn a_store_may_have_an_empty_password_and_names_an_unreadable_line() {

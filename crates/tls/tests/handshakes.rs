@@ -154,6 +154,42 @@ fn a_store_is_read_by_its_content_whatever_wrote_and_named_it() {
     }
 }
 
+/// Connects with this key store, and with the other settings of `CLIENT`.
+fn assert_identifies(name: &str, password: &str) {
+    let own = [("keyStore.location", name), ("keyStore.password", password)];
+    let (mut client, mut server) = sessions(&[&own, &CLIENT[2..]].concat(), &SERVER, "localhost");
+    handshake(&mut client, &mut server).unwrap();
+    assert!(server.peer().is_some());
+}
+
+/// cert-manager writes its stores with the library `keystore-go`, and spells the type `X509`.
+#[test]
+fn a_store_of_cert_manager_gives_a_key_and_trust() {
+    assert_identifies("keystore-go.jks", "changeit");
+    let trust = [("trustStore.location", "keystore-go.jks")];
+    let server = [&trust[..], &SERVER].concat();
+    let (mut client, mut server) = sessions(&CLIENT, &server, "localhost");
+    handshake(&mut client, &mut server).unwrap();
+}
+
+/// The profile `Modern2026` of the library `go-pkcs12` wrote the store.
+#[test]
+fn a_store_with_pbmac1_opens_with_its_password_alone() {
+    assert_identifies("pbmac1.p12", "changeit");
+    let wrong = [
+        ("keyStore.location", "pbmac1.p12"),
+        ("keyStore.password", "wrong"),
+    ];
+    let error = Acceptor::new(&options(&wrong)).err().unwrap().to_string();
+    assert!(error.contains("its password is wrong"), "{error}");
+}
+
+/// Its keys are derived from no bytes at all, and not from a terminator, as for an empty password.
+#[test]
+fn a_store_with_an_absent_password_opens_with_an_empty_one() {
+    assert_identifies("absent-password.p12", "");
+}
+
 #[test]
 fn a_client_without_a_certificate_is_refused_only_where_one_is_needed() {
     let client = &CLIENT[2..];

@@ -152,6 +152,11 @@ chain between=1
 encrypted 'PEM, PBE-MD5-DES' accepts pkcs8 -topk8 -v1 PBE-MD5-DES "${LEGACY[@]}"
 encrypted 'PEM, PBE-SHA1-RC4-128' accepts pkcs8 -topk8 -v1 PBE-SHA1-RC4-128 "${LEGACY[@]}"
 encrypted 'PEM, traditional encryption' rejects ec -aes256
+for hash in SHA224 SHA512-224 SHA512-256; do
+    export_as $hash.p12 -macalg $hash
+    row "PKCS #12 with a $hash MAC" $hash.p12 root.pem
+    encrypted "PEM, PBES2 with $hash" rejects pkcs8 -topk8 -v2 aes256 -v2prf hmacWith$hash
+done
 
 [[ $size == all ]] || exit 0
 
@@ -232,6 +237,11 @@ export_as legacy.p12 -legacy
 row 'PKCS #12 with RC2 and triple DES' legacy.p12 root.pem
 export_as sha512.p12 -macalg sha512
 row 'PKCS #12 with a SHA-512 MAC' sha512.p12 root.pem
+for scheme in HmacSHA224AndAES_128 HmacSHA384AndAES_256 MD5AndDES SHA1AndRC4_128; do
+    java_tool -importkeystore "${PASSWORDS[@]}" -srckeystore "$dir/sha512.p12" -destkeystore "$dir/$scheme.p12" \
+        -J-Dkeystore.pkcs12.{key,cert}ProtectionAlgorithm=PBEWith$scheme
+    row "keytool's PKCS #12 with $scheme" $scheme.p12 root.pem
+done
 export_as open.p12 -certpbe NONE -nomac
 row 'PKCS #12 without a MAC' open.p12 root.pem
 for scheme in PBE-SHA1-3DES PBE-SHA1-RC2-40 PBE-SHA1-RC2-128 PBE-SHA1-RC4-40; do
