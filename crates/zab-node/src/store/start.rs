@@ -112,6 +112,8 @@ pub(super) fn decide(files: Files, listed: Listed) -> Start {
     mutant!("logged-voters-ignored", logs_other_voters = false);
     let has_peers = logs_other_voters || voted == Voted::WithOthers && logged == Logged::Nobody;
     let is_alone = is_apart || !listed.has_other_voters() && !has_peers;
+    let can_find_peers = listed.has_other_voters() || logs_other_voters;
+    mutant!("waits-for-unknown-peers", can_find_peers = true);
     let was_member = match logged {
         Logged::Nobody => !matches!(standing, None | Some(Standing::Fresh)),
         Logged::NoOtherVoter => false,
@@ -121,7 +123,9 @@ pub(super) fn decide(files: Files, listed: Listed) -> Start {
         None => {}
         // No quorum ever had a standalone run's writes, so only an operator may give them up.
         Some(_) if !is_alone && run == Run::WithWrites => return Start::Refused,
-        Some(_) if !is_alone => return Start::WithoutFiles,
+        Some(_) if !is_alone && can_find_peers => return Start::WithoutFiles,
+        // The history has only the voters' ids, so there is nobody to fetch the data from.
+        Some(_) if !is_alone => return Start::Refused,
         // Other servers rely on the lost promise, although none is listed.
         Some(_) if listed == Listed::Nobody && voted == Voted::WithOthers => return Start::Refused,
         // The lost promise may have said that this server has only a part of a leader's log.

@@ -56,11 +56,6 @@ fn has_vote(start: Start) -> bool {
     )
 }
 
-fn names_peers(files: Files) -> bool {
-    files.logged == Logged::OtherVoters
-        || (files.logged, files.voted) == (Logged::Nobody, Voted::WithOthers)
-}
-
 fn has_lost_vote(files: Files) -> bool {
     matches!(files.standing, Some(Damaged | Amnesiac))
 }
@@ -82,7 +77,8 @@ fn whole_files_keep_their_vote() {
 #[test]
 fn files_are_given_up_only_if_another_voter_can_replace_them() {
     for_every_input(|files, listed, start| {
-        let has_peer = listed.has_other_voters() || listed != Listed::Nobody && names_peers(files);
+        let logs_peer = listed != Listed::Nobody && files.logged == Logged::OtherVoters;
+        let has_peer = listed.has_other_voters() || logs_peer;
         let is_replicated = has_peer && !files.ran_standalone && files.run != Run::WithWrites;
         (start == Start::WithoutFiles) == (files.loss.is_some() && is_replicated)
     });
