@@ -110,8 +110,7 @@ impl WatchedEvent {
     /// caller must read its znodes again.
     ///
     /// After a reconnect, a Vivarium server replays the missed events, and there is a gap only if
-    /// its history does not reach back far enough, or if a client with more than 128 kB of watched
-    /// paths is sent two equal events of one transaction, and so cannot tell whether one is a copy.
+    /// its history does not reach back far enough.
     /// Apache's servers replay nothing, so every reconnect to one is followed by a gap.
     #[must_use]
     pub fn is_gap(&self) -> bool {

@@ -9,6 +9,7 @@ mod renewal;
 mod sasl;
 mod server_list;
 mod sessions;
+mod split_watches;
 mod traffic;
 mod unknown;
 mod watching;

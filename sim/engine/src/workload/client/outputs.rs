@@ -167,8 +167,9 @@ impl SimClient {
                             recipe.on_watch_event(*ticket, &event);
                         }
                     }
-                    if !is_node_event && event.zxid.is_some() {
-                        self.watches.on_gap();
+                    if let Some(since) = event.zxid.filter(|_| !is_node_event) {
+                        let tap = self.tap.expect("a gap follows a reply on this connection");
+                        self.watches.on_gap(since, &taps[tap])?;
                     }
                     for ticket in watchers.into_iter().filter(|_| is_node_event) {
                         self.watches.fired(&Watched {

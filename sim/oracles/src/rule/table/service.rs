@@ -115,8 +115,8 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "a resumed persistent watch gets every missed event in order, or the latest ones and a gap if they exceed the history"
             "every setWatches with a persistent watch";
         PersistentDelivery W12 History "persistent delivery"
-            "a client passes each change to a persistent watch once and in order, or reports a gap"
-            "at the end: every persistent watch, across its connections";
+            "a client passes each change to a persistent watch once and in order, or reports a gap that its server has reported"
+            "every gap; every event without a zxid; at the end: every persistent watch, across its connections";
     }
     Sessions {
         NoEarlyExpiry E3 History "no early expiry"
