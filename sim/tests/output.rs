@@ -49,6 +49,59 @@ fn fleet_reports_checks_by_rule_and_resumes_at_the_next_seed() {
     assert!(page.expect("a report").contains(Rule::WriteResult.title()));
 }
 
+/// The page in this directory, and the arguments of the commands that it prints.
+fn report_in(directory: &str) -> (String, Vec<String>) {
+    let page = fs::read_to_string(format!("{DIRECTORY}/{directory}/report.html"));
+    let page = page.expect("a report");
+    let commands = page.split("cargo xtask simulate ").skip(1);
+    let commands = commands.filter_map(|rest| rest.split(['\n', '<']).next());
+    let commands = commands.map(str::to_owned).collect();
+    (page, commands)
+}
+
+#[test]
+fn the_report_of_a_passing_search_has_the_command_that_repeats_it() {
+    let counts = |arguments: &str| {
+        let json = simulate(&format!("{arguments} --json"), 0);
+        let json: Value = serde_json::from_str(&json).expect("one object");
+        ["rounds", "worlds", "rules"].map(|key| json[key].clone())
+    };
+    let first = counts("fleet --from 4 --runs 5 --shard 2/2 --profile recipes --out passing");
+    let (page, commands) = report_in("passing");
+    assert!(page.contains("s of CPU time"), "{page}");
+    assert_eq!(page.matches("never ran").count(), Profile::FLEET.len() - 1);
+    // Another test writes to the directory that the page names.
+    let command = commands[0].replace("fleet-repeated", "passing-repeated");
+    assert_eq!(counts(&command), first);
+}
+
+#[cfg(mutants)]
+#[test]
+fn the_commands_in_the_report_of_a_failing_search_repeat_the_failure() {
+    let mutant = "--mutant commit-without-a-quorum";
+    let json = simulate(
+        &format!("fleet --from 2 --profile swarm {mutant} --out failing --json"),
+        10,
+    );
+    let json: Value = serde_json::from_str(&json).expect("one object");
+    let rule = json["kills"][0]["rule"].as_str().expect("a run fails");
+    let (title, _) = rule.split_once(':').expect("a rule has a title");
+    let (page, commands) = report_in("failing");
+    assert!(
+        page.contains("one failure") && page.contains(title),
+        "{page}"
+    );
+    let [run, shrink, search] = &commands[..] else {
+        panic!("{commands:?}");
+    };
+    for command in [run, search] {
+        let text = simulate(command, 10);
+        assert!(text.contains(title), "{command}: {text}");
+    }
+    simulate(&format!("{shrink} --seconds 1"), 10);
+    simulate(&format!("--scenario found.zks {mutant}"), 10);
+}
+
 #[test]
 fn merged_shards_have_the_counts_of_one_process() {
     let counts = |arguments: &str, exit_code| {

@@ -65,10 +65,12 @@ impl Counts {
             "{:<10} {:>9} {:>6} {:>6} {:>12}\n",
             "Profile", "runs", "failed", "void", "CPU seconds"
         )];
-        for (profile, usage) in &self.profiles {
+        for profile in Profile::FLEET {
+            let usage = self.profiles.get(&profile).cloned().unwrap_or_default();
             let seconds = usage.cpu_ms / 1_000.0;
+            let note = if usage.runs == 0 { "  never ran" } else { "" };
             lines.push(format!(
-                "{:<10} {:>9} {:>6} {:>6} {seconds:>12.1}\n",
+                "{:<10} {:>9} {:>6} {:>6} {seconds:>12.1}{note}\n",
                 profile.name(),
                 usage.runs,
                 usage.failed,

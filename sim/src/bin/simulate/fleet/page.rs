@@ -2,7 +2,7 @@
 //! page.
 
 use super::failures::Failure;
-use super::statistics::{Counter, Statistics};
+use super::statistics::{Counter, PACE_SECONDS, Statistics};
 use super::summary::Summary;
 use crate::failure;
 use html_escape::encode_double_quoted_attribute as escaped;
@@ -22,8 +22,8 @@ td.number, th.number { text-align: right; }
 .ok { color: #18794e; } .missed { color: #c62a2f; } .failed h2 { color: #c62a2f; }
 @media (prefers-color-scheme: dark) { .ok { color: #4cc38a; } .missed, .failed h2 { color: #ff6369; } }
 pre { background: var(--line); padding: .7rem 1rem; border-radius: .4rem; overflow-x: auto; }
-svg { width: 100%; height: 5rem; } polyline { fill: none; stroke: #0091ff; stroke-width: 1.5; \
-vector-effect: non-scaling-stroke; }
+svg { width: 100%; } svg text { fill: currentColor; font-size: 13px; }
+svg path { fill: none; stroke: var(--pale); } polyline { fill: none; stroke: #0091ff; stroke-width: 1.5; }
 .columns { columns: 2; column-gap: 3rem; } .columns table { break-inside: auto; }
 @media (max-width: 45rem) { .columns { columns: 1; } }
 ";
@@ -37,7 +37,16 @@ pub(super) fn page(summary: &Summary<'_>) -> String {
     );
     heading(&mut page, summary);
     for failure in &summary.findings.failures {
-        failure_section(&mut page, failure);
+        failure_section(&mut page, failure, &summary.mutant_option());
+    }
+    if let Some(command) = summary.command() {
+        let command = escaped(&command);
+        append(
+            &mut page,
+            format_args!(
+                "<h2>Repeat this search</h2>\n<p>Run this at the same commit:</p>\n<pre>{command}</pre>\n"
+            ),
+        );
     }
     rule_table(&mut page, summary);
     let probes = summary.findings.counts.probes.text();
@@ -110,7 +119,7 @@ fn rule_table(page: &mut String, summary: &Summary<'_>) {
 }
 
 /// A failure, with the commands that repeat and shrink its run.
-fn failure_section(page: &mut String, failure: &Failure) {
+fn failure_section(page: &mut String, failure: &Failure, mutant_option: &str) {
     append(
         page,
         format_args!(
@@ -123,32 +132,48 @@ fn failure_section(page: &mut String, failure: &Failure) {
             escaped(&failure.seeds()),
             escaped(&failure.signature),
             escaped(&failure::details(&failure.story)),
-            escaped(&failure.command()),
-            escaped(&failure.shrink_command())
+            escaped(&(failure.command() + mutant_option)),
+            escaped(&(failure.shrink_command() + mutant_option))
         ),
     );
 }
 
-/// Charts how many runs ended in each tenth of a minute.
+/// Charts the runs per second over the elapsed time. The plot is 900 by 100 units, at (70, 20).
 fn throughput_chart(page: &mut String, statistics: &Statistics) {
-    let seconds = statistics.elapsed.as_secs_f64().max(1.0);
-    let most = statistics.pace.iter().copied().max().unwrap_or(1).max(1);
+    let (seconds, interval) = (
+        statistics.elapsed.as_secs_f64().max(1.0),
+        PACE_SECONDS as f64,
+    );
+    let step = |(at, runs): (usize, &u64)| {
+        let from = at as f64 * interval;
+        let to = (from + interval).min(seconds);
+        // The last interval is shorter. One of almost no length would make a spike.
+        (from, to, *runs as f64 / (to - from).max(1.0))
+    };
+    let steps = Vec::from_iter(statistics.pace.iter().enumerate().map(step));
+    let top = steps.iter().map(|it| it.2).fold(1.0, f64::max);
     let mut points = String::new();
-    for (at, runs) in statistics.pace.iter().enumerate() {
-        let height = 100.0 - *runs as f64 * 100.0 / most as f64;
-        write!(points, "{at},{height:.1} ").expect("writing to a string cannot fail");
+    for (from, to, rate) in steps {
+        for time in [from, to] {
+            let (x, y) = (70.0 + 900.0 * time / seconds, 120.0 - 100.0 * rate / top);
+            write!(points, "{x:.1},{y:.1} ").expect("writing to a string cannot fail");
+        }
     }
+    let runs = statistics.totals.runs;
     append(
         page,
         format_args!(
-            "<h2>Runs per second</h2>\n<p>{:.1} on average. From here on, the figures cover the {} runs since \
-             the search was last started or resumed.</p>\n\
-             <svg viewBox=\"0 0 {} 100\" preserveAspectRatio=\"none\" role=\"img\" \
-             aria-label=\"runs that ended in each tenth of a minute, {most} at most\">\
+            "<h2>Runs per second</h2>\n<p>{:.1} on average. From here on, the figures cover the {runs} runs in \
+             the {seconds:.0} s since the search was last started or resumed.</p>\n\
+             <svg viewBox=\"0 0 980 145\" role=\"img\" \
+             aria-label=\"runs per second over {seconds:.0} seconds, {top:.1} at most\">\
+             <path d=\"M65 20H70V125M65 120H970V125\"/>\
+             <text x=\"60\" y=\"24\" text-anchor=\"end\">{top:.1}/s</text>\
+             <text x=\"60\" y=\"124\" text-anchor=\"end\">0/s</text>\
+             <text x=\"70\" y=\"140\" text-anchor=\"middle\">0 s</text>\
+             <text x=\"970\" y=\"140\" text-anchor=\"end\">{seconds:.0} s elapsed</text>\
              <polyline points=\"{points}\"/></svg>\n",
-            statistics.totals.runs as f64 / seconds,
-            statistics.totals.runs,
-            statistics.pace.len().saturating_sub(1).max(1),
+            runs as f64 / seconds,
         ),
     );
 }
@@ -211,6 +236,26 @@ mod tests {
     use crate::fleet::probes::Reached;
     use crate::fleet::summary::Source;
     use sim::{Options, Report};
+    use std::time::Duration;
+
+    #[test]
+    fn the_chart_has_axes_and_scales_its_last_interval() {
+        let statistics = Statistics {
+            pace: vec![60, 15],
+            elapsed: Duration::from_secs(9),
+            ..Statistics::default()
+        };
+        let mut page = String::new();
+        throughput_chart(&mut page, &statistics);
+        assert!(
+            page.contains("\"70.0,20.0 670.0,20.0 670.0,70.0 970.0,70.0 \""),
+            "{page}"
+        );
+        assert!(
+            page.contains(">10.0/s<") && page.contains(">9 s elapsed<"),
+            "{page}"
+        );
+    }
 
     #[test]
     fn the_page_is_self_contained_and_shows_the_commit_and_the_commands() {

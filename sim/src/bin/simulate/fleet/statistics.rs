@@ -6,6 +6,9 @@ use sim::Report;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+/// The length of an interval of [`Statistics::pace`].
+pub(super) const PACE_SECONDS: u64 = 6;
+
 #[derive(Default)]
 pub(super) struct Statistics {
     pub(super) totals: Totals,
@@ -34,7 +37,8 @@ impl Statistics {
             counter.times += times;
             counter.runs += u64::from(*times > 0);
         }
-        let tenth = usize::try_from(self.elapsed.as_secs() / 6).expect("no search takes that long");
+        let tenth = usize::try_from(self.elapsed.as_secs() / PACE_SECONDS)
+            .expect("no search takes that long");
         if self.pace.len() <= tenth {
             self.pace.resize(tenth + 1, 0);
         }

@@ -25,6 +25,8 @@ pub(super) struct Summary<'a> {
 #[derive(Clone, Copy)]
 pub(super) enum Source<'a> {
     Search(&'a Statistics, &'a [Dropped]),
+    /// A search with this mutant switched on.
+    Mutant(&'a Statistics, &'a str),
     Merge(&'a Coverage),
 }
 
@@ -56,14 +58,48 @@ impl Summary<'_> {
 
     pub(super) fn statistics(&self) -> Option<&Statistics> {
         match self.source {
-            Source::Search(statistics, _) => Some(statistics),
+            Source::Search(statistics, _) | Source::Mutant(statistics, _) => Some(statistics),
             Source::Merge(_) => None,
         }
     }
 
+    /// What every command that repeats a run of this search must end with.
+    pub(super) fn mutant_option(&self) -> String {
+        match self.source {
+            Source::Mutant(_, name) => format!(" --mutant {name}"),
+            Source::Search(..) | Source::Merge(_) => String::new(),
+        }
+    }
+
+    /// The command that makes the same runs again, if there were any. It has a directory of its
+    /// own, because `--from` discards the saved results.
+    pub(super) fn command(&self) -> Option<String> {
+        let (findings, counts) = (self.findings, &self.findings.counts);
+        let (search, runs) = (&findings.search, findings.next - findings.first);
+        if runs == 0 {
+            return None;
+        }
+        // The time limit must not end the search first, even on one slower core.
+        let run_ms = counts.cpu_ms() / counts.runs().max(1) as f64;
+        let minutes = (run_ms * runs as f64 * 4.0 / 60_000.0).ceil().max(10.0);
+        let quoted = |name| shlex::try_quote(name).unwrap_or_default();
+        let options = [
+            search.profile.map(|it| format!(" --profile {it}")),
+            (search.near.as_deref()).map(|it| format!(" --near {}", quoted(it))),
+            search.shard.map(|it| format!(" --shard {it}")),
+        ];
+        Some(format!(
+            "cargo xtask simulate fleet --from {} --runs {runs} --minutes {minutes}{} \
+             --out target/simulate/fleet-repeated{}",
+            findings.first,
+            String::from_iter(options.into_iter().flatten()),
+            self.mutant_option()
+        ))
+    }
+
     fn coverage(&self) -> Option<&Coverage> {
         match self.source {
-            Source::Search(..) => None,
+            Source::Search(..) | Source::Mutant(..) => None,
             Source::Merge(coverage) => Some(coverage),
         }
     }
@@ -71,7 +107,7 @@ impl Summary<'_> {
     fn dropped(&self) -> &[Dropped] {
         match self.source {
             Source::Search(_, dropped) => dropped,
-            Source::Merge(_) => &[],
+            Source::Mutant(..) | Source::Merge(_) => &[],
         }
     }
 
@@ -136,7 +172,7 @@ impl Summary<'_> {
         }
         let mut lines = vec![
             format!(
-                "{} ({seeds}) in {:.1} s\n",
+                "{} ({seeds}) in {:.1} s of CPU time\n",
                 counts.voids.verdict(counts.failed()),
                 counts.cpu_ms() / 1_000.0
             ),

@@ -17,9 +17,9 @@ function passes(at) {
   if (filters.cone && !cone.has(at)) return false;
   const zxid = filters.zxid && zxidPair(filters.zxid);
   if (filters.zxid && (!zxid || !concerns(at, zxid))) return false;
-  if (filters.session && !text(run.session[at]).includes(filters.session)) return false;
+  if (filters.session && !text(run.session[at]).includes(filters.session.toLowerCase())) return false;
   if (filters.path && !text(run.path[at]).startsWith(filters.path)) return false;
-  return !filters.text || words(at).includes(filters.text);
+  return !filters.text || `${kindOf(at)} ${words(at)}\n${stepText(at)}`.toLowerCase().includes(filters.text.toLowerCase());
 }
 
 // Applies the filters, and keeps in sight what was in sight.
@@ -312,6 +312,8 @@ function begin() {
   $("run").textContent = `${title}${head.commit ? ` · commit ${head.commit}` : ""} · ${clock(time[N - 1] || 0)} s simulated`;
   $("rule").textContent = head.rule || "Nothing was broken";
   $("seen").textContent = head.seen;
+  $("omitted").hidden = run.first === 0;
+  $("omitted").textContent = `The first ${run.first.toLocaleString("en")} events are not on this page. To write them all, add --trace FILE.txt to the command.`;
   $("command").textContent = head.command;
   $("drawn").textContent = head.drawn;
   $("copy").addEventListener("click", () => navigator.clipboard?.writeText(head.command));

@@ -19,12 +19,16 @@ function openTab(name) {
   markStory();
 }
 
-function stepRow(at) {
+function stepText(at) {
   const peer = run.peer[at] >= 0 && isTraffic(at) ? ` ${kindOf(at) === "sent" ? "→" : "←"} ${laneName(run.peer[at])}` : "";
+  return `${spoken(at)}${peer ? `${peer}:` : ""} ${words(at)}`.trim();
+}
+
+function stepRow(at) {
   const row = element("button", { class: at === broken ? "step broken" : "step", "data-at": String(at), title: `event ${idOf(at)}` },
     element("span", { class: "when" }, clock(time[at])),
     element("span", { class: "who" }, laneName(run.lane[at])),
-    element("span", { class: "what" }, `${spoken(at)}${peer ? `${peer}:` : ""} ${words(at)}`.trim()));
+    element("span", { class: "what" }, stepText(at)));
   row.addEventListener("click", () => select(at, true));
   return row;
 }
@@ -103,9 +107,10 @@ function showEvent() {
     element("p", { class: "meta" }, `event ${idOf(at)} · ${clock(time[at])} s · step ${step[at]}`),
     element("h2", {}, `${laneName(run.lane[at])} ${spoken(at)} ${words(at)}`),
     element("table", {}, ...facts),
-    ...stateTable(run.lane[at], at),
-    ...listOf("Caused by", causes[at].filter((cause) => cause >= 0), "its own clock, or what is not recorded"),
-    ...listOf("Led to", effects[at], "nothing that was recorded"));
+    ...listOf("Caused by", causes[at].filter((cause) => cause >= 0), run.first > 0 ? "its own clock, or what is not on this page" : "its own clock, or what is not recorded"),
+    ...listOf("Led to", effects[at], "nothing that was recorded"),
+    ...stateTable(run.lane[at], at));
+  holder.scrollTop = 0;
 }
 
 function keyRow(kind, colour, meaning) {
