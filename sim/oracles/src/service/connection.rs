@@ -377,9 +377,12 @@ impl Connection {
                     .take_while(|_| (zxid, error) == (0, 0))
                     .position(is_ping);
                 // Only an overdue ping may be answered out of turn, or without a zxid.
+                let reconfigures =
+                    ping.is_some() && self.pending.iter().any(|it| it.opcode == opcode::RECONFIG);
+                let part = if reconfigures { 6 } else { 3 };
                 let is_new = self
                     .handshake
-                    .is_some_and(|it| now < it.arrived + it.timeout / 3);
+                    .is_some_and(|it| now < it.arrived + it.timeout / part);
                 if ping.is_some() && is_new && self.grant.is_some_and(|it| !it.is_read_only) {
                     return Err(Malformed);
                 }
