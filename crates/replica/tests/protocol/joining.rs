@@ -203,6 +203,23 @@ pub(crate) fn only_the_callers_session_waits_for_a_slow_copy() {
 }
 
 #[test]
+fn the_caller_of_a_slow_copy_gets_each_ping_answered_before_its_next() {
+    // As kazoo does, with a session timeout of four seconds.
+    let interval = std::time::Duration::from_millis(1_200);
+    let mut ensemble = with_a_waiting_server(3, 1);
+    let mut caller = connect(&mut ensemble, 0);
+    ensemble.set_hung(Some(3));
+    let request = adding(&server_line(4, "participant"), -1);
+    assert!(ensemble.ask(0, &mut caller, &request).is_empty());
+    for _ in 0..2 {
+        let ping = caller.encode_ping();
+        ensemble.send(0, caller.conn, &ping);
+        ensemble.advance(interval);
+        assert!(!ensemble.receive(0, &mut caller).is_empty());
+    }
+}
+
+#[test]
 fn a_request_ends_if_its_server_dies_or_hangs() {
     for hangs in [false, true] {
         let mut ensemble = with_a_waiting_server(1, 1);
@@ -261,6 +278,11 @@ pub(crate) fn a_server_that_waits_at_another_address_gets_nothing() {
     advance_with(&mut ensemble, 0, &mut client, 30);
     assert_eq!(outcomes(&mut ensemble, 0, &mut client), [0]);
     assert!(!has_data(&mut ensemble, 4));
+    ensemble.stop_server(4);
+    *ensemble.disk(4) = MemoryDisk::default();
+    ensemble.start_server(4);
+    ensemble.advance(TICK * 20);
+    assert!(!has_data(&mut ensemble, 4), "a restart changes nothing");
     ensemble.start_server(3);
     ensemble.advance(TICK * 20);
     assert!(has_data(&mut ensemble, 3) && !has_data(&mut ensemble, 4));

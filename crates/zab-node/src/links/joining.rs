@@ -39,7 +39,16 @@ pub(super) struct Joining {
 struct Refused {
     server: ServerId,
     incarnation: u64,
+    /// As its handshake states it. Unlike an incarnation, it survives a restart.
+    address: String,
     at: Instant,
+}
+
+impl Refused {
+    fn is(&self, server: ServerId, process: &Process) -> bool {
+        self.server == server
+            && (self.incarnation == process.incarnation || self.address == process.address)
+    }
 }
 
 /// Where a change expects a new server.
@@ -70,13 +79,11 @@ impl Joining {
 
     pub(super) fn was_refused(&self, server: ServerId, process: &Process) -> bool {
         mutant!("waiting-server-takes-any-address", return false);
-        let is_same = |it: &Refused| (it.server, it.incarnation) == (server, process.incarnation);
-        self.refused.iter().any(is_same)
+        self.refused.iter().any(|it| it.is(server, process))
     }
 
     pub(super) fn forget_refusal(&mut self, server: ServerId, process: &Process) {
-        self.refused
-            .retain(|it| (it.server, it.incarnation) != (server, process.incarnation));
+        self.refused.retain(|it| !it.is(server, process));
     }
 
     pub(super) fn invited_at(&self, server: ServerId) -> Option<&String> {
@@ -224,6 +231,7 @@ impl Links {
         refused.push_back(Refused {
             server,
             incarnation: process.incarnation,
+            address: process.address.clone(),
             at: now,
         });
         if let Purpose::QuorumIn { .. } = self.links[&id].purpose {
