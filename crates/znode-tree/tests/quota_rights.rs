@@ -69,6 +69,17 @@ fn every_way_to_set_a_quota_needs_admin() {
 }
 
 #[test]
+fn closing_the_directory_of_all_quotas_needs_admin_on_the_root() {
+    let with_owned_root = || {
+        let mut server = Server::new();
+        server.write(&set_acl("/", &owned(), -1)).unwrap();
+        server
+    };
+    let closed = [Acl::world(Perms::READ)];
+    needs_admin(with_owned_root, &set_acl("/zookeeper/quota", &closed, -1));
+}
+
+#[test]
 fn every_way_to_change_or_delete_a_quota_needs_admin() {
     let recursive = |path: &'static str| {
         Op::Keeper(KeeperOp::DeleteRecursive {

@@ -271,7 +271,8 @@ impl Overlay<'_> {
         valid(path)?;
         let acl = acl.stored(self.writer.caller)?;
         let node = self.permitted(perms::ADMIN, path)?;
-        self.administers(quota::target(path).or(quota::mirrored(path)))?;
+        let root = (path == quota::QUOTAS).then_some("/");
+        self.administers(quota::target(path).or(quota::mirrored(path)).or(root))?;
         check_version(version, node.aversion)?;
         let version = next_version(node.aversion);
         // Servers write the usage into a quota's stats node, which changes its length.
