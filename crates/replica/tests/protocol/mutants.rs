@@ -3,7 +3,7 @@
 
 use crate::{
     apache_checks, edited_lists, ensemble, growing, holding, leases, memory, own_line, passwords,
-    refusals, reserves, restored_volumes, stale_members, turns, undo_window, watch_replay,
+    refusals, reserves, restored_volumes, stale_members, turns, undo_window, waiting, watch_replay,
 };
 use std::panic::catch_unwind;
 
@@ -179,6 +179,10 @@ const KILLERS: &[(&str, fn())] = &[
     (
         "nonce-checked-only-in-the-handshake",
         own_line::a_member_with_writes_of_its_own_keeps_them_if_it_returns_during_an_election,
+    ),
+    (
+        "late-conflict-is-no-reason",
+        waiting::a_conflict_that_only_the_synchronisation_shows_is_named_too,
     ),
     (
         "edited-list-trusted",

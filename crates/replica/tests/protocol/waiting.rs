@@ -129,6 +129,61 @@ fn a_server_with_another_ensembles_disk_names_the_conflict() {
     assert_eq!(waiting.unreachable, []);
 }
 
+/// The handshake compares only the nonces of epochs that are in both logs.
+#[test]
+pub(crate) fn a_conflict_that_only_the_synchronisation_shows_is_named_too() {
+    let mut ensemble = Ensemble::start(3, STORAGE, 1);
+    let mut client = connect(&mut ensemble, 0);
+    write(&mut ensemble, 0, &mut client, "/a");
+    ensemble.advance(TICK * 2);
+    let backups = [0, 1, 2].map(|index| ensemble.copy_of_disk(index));
+    // Restarts the first servers from `disks`, and returns all disks as soon as they serve.
+    let mut run_from = |disks: &[MemoryDisk]| {
+        for index in 0..3 {
+            if ensemble.is_running(index) {
+                ensemble.stop_server(index);
+            }
+        }
+        for (index, disk) in disks.iter().enumerate() {
+            *ensemble.disk(index) = disk.clone();
+            ensemble.start_server(index);
+        }
+        ensemble.wait_until_all_serve();
+        [0, 1, 2].map(|index| ensemble.copy_of_disk(index))
+    };
+    let [.., with_idle_epoch] = run_from(&backups);
+    // The others are restored, begin that epoch again, and crash before they log its marker.
+    let begun = run_from(&backups[..2]);
+    let mut crashed = backups[..2].to_vec();
+    for (disk, begun) in crashed.iter_mut().zip(begun) {
+        let files = begun.files.into_iter();
+        disk.files
+            .extend(files.filter(|(file, _)| ["history", "promise"].contains(&&*file.name)));
+    }
+    run_from(&crashed);
+    // A conflict in the handshakes would name the follower too.
+    let leader = ensemble.leader();
+    let servers = vec![ensemble.replica(leader).config().me];
+    *ensemble.disk(2) = with_idle_epoch;
+    ensemble.start_server(2);
+    for _ in 0..20 {
+        ensemble.advance(TICK * 5);
+        let need = ensemble.replica(2).waiting().unwrap().need;
+        assert_eq!(
+            need,
+            Need::History {
+                servers: servers.clone()
+            }
+        );
+    }
+
+    // The remedy that this reason advises ends the wait.
+    ensemble.stop_server(2);
+    *ensemble.disk(2) = MemoryDisk::default();
+    ensemble.start_server(2);
+    ensemble.wait_until_all_serve();
+}
+
 #[test]
 fn every_server_knows_how_many_more_voters_may_fail() {
     let mut ensemble = Ensemble::start(5, STORAGE, 1);

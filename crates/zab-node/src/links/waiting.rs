@@ -6,7 +6,8 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 use zab_core::{
-    Notification, PeerState, Phase, Quorum, QuorumRule, Role, ServerSet, Settings, Summary, Zab,
+    Note, Notification, PeerState, Phase, Quorum, QuorumRule, Role, ServerSet, Settings, Summary,
+    Zab,
 };
 use zk_types::{Instant, ServerId, Standing, mutant};
 
@@ -29,6 +30,9 @@ pub(super) struct Wait {
     due: Instant,
     pause: Duration,
     last_heard: BTreeMap<ServerId, (Instant, Heard)>,
+    /// When the protocol last found a conflict with each peer's history. The handshakes did not
+    /// show it, so the peer goes on sending notifications, which must not hide it.
+    conflicts: BTreeMap<ServerId, Instant>,
 }
 
 /// A member's last word.
@@ -53,7 +57,14 @@ impl Wait {
             due: now + pause,
             pause,
             last_heard: BTreeMap::new(),
+            conflicts: BTreeMap::new(),
         }
+    }
+
+    /// A conflict that lasts is found again at each attempt to join.
+    fn has_conflict_with(&self, peer: ServerId, now: Instant) -> bool {
+        let found = self.conflicts.get(&peer);
+        found.is_some_and(|at| now.since(*at) <= self.silence_max)
     }
 }
 
@@ -113,12 +124,28 @@ impl Links {
         }
     }
 
+    /// Learns from the protocol's notes why this server may be waiting. Call it for each
+    /// [`zab_core::io::Output::Note`].
+    pub fn on_note(&mut self, now: Instant, note: &Note) {
+        mutant!("late-conflict-is-no-reason", return);
+        if let Note::Contradiction { with } | Note::Conflict { with, .. } = note {
+            let Wait {
+                conflicts,
+                silence_max,
+                ..
+            } = &mut self.wait;
+            conflicts.retain(|_, at| now.since(*at) <= *silence_max);
+            conflicts.insert(*with, now);
+        }
+    }
+
     /// Restarts the report schedule when this server stops serving.
     pub fn on_service_ended(&mut self, now: Instant) {
         let wait = &mut self.wait;
         wait.pause = wait.tick * FIRST_TICKS;
         (wait.since, wait.due) = (now, now + wait.pause);
         wait.last_heard.clear();
+        wait.conflicts.clear();
     }
 
     /// Peers had no chance to answer while this server paused, so that time does not count against
@@ -184,6 +211,14 @@ impl Links {
                 waiting
             }
         };
+        // The leader need not be among the peers, and a refused attempt to join looks like catching up.
+        if let Need::CatchUp { leader } = waiting.need
+            && self.wait.has_conflict_with(leader, now)
+        {
+            waiting.need = Need::History {
+                servers: [leader].into(),
+            };
+        }
         let has_peers_enough = matches!(
             waiting.need,
             Need::Election | Need::Leader | Need::CatchUp { .. }
@@ -205,6 +240,7 @@ impl Links {
             };
             let refusal = peer.refusal.filter(|_| !peer.link.is_some_and(has_lasted));
             match (heard.map(|(_, heard)| *heard), refusal) {
+                _ if self.wait.has_conflict_with(*id, now) => peers.other_history.push(*id),
                 (Some(Heard::OtherHistory), _) => peers.other_history.push(*id),
                 (Some(Heard::NotListed), _) => peers.not_listing.push(*id),
                 _ if self.observes() && peer.is_reached => {}
