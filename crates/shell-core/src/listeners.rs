@@ -1,5 +1,6 @@
 //! The listening sockets of a server: opening, moving and accepting.
 
+use crate::accept_failures::AcceptFailures;
 use crate::clock::Clock;
 use crate::event::ServerEvent;
 use crate::io::Listener;
@@ -10,7 +11,6 @@ use replica::{ListenAddress, PortRole};
 use socket2::Socket;
 use std::io;
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::time::Duration;
 use zk_types::Instant;
 
 /// Accepts one connection. After `WouldBlock`, the shell must call [`Listeners::set_ready`]
@@ -48,6 +48,7 @@ struct Listening {
     accept: Option<Acceptor>,
     /// When to try opening or accepting next; `None` while no connection waits.
     due: Option<Instant>,
+    failures: AcceptFailures,
 }
 
 /// An open listener, which is shut down when it is dropped. Closing it is not enough: a program
@@ -81,6 +82,7 @@ impl From<Port> for Listening {
             port,
             accept: None,
             due: Some(Instant::ZERO),
+            failures: AcceptFailures::default(),
         }
     }
 }
@@ -184,10 +186,16 @@ impl Listeners {
     }
 
     fn open_or_accept(&mut self, index: usize) -> Option<Incoming> {
-        let Listening { port, accept, due } = &mut self.ports[index];
+        let Listening {
+            port,
+            accept,
+            due,
+            failures,
+        } = &mut self.ports[index];
         let (event, pause) = match accept.as_mut().map(|it| (it.accept)()) {
             None => (ServerEvent::PortInUse(self.open(index).err()?), PORT_AGAIN),
             Some(Ok((socket, from))) => {
+                failures.reset();
                 return Some(Incoming {
                     which: port.which(),
                     accepts: port.accepts(),
@@ -196,11 +204,14 @@ impl Listeners {
                 });
             }
             Some(Err(error)) if error.kind() == io::ErrorKind::WouldBlock => {
+                failures.reset();
                 *due = None;
                 return None;
             }
-            // Most likely no descriptor is left, and an immediate retry would spin.
-            Some(Err(error)) => (ServerEvent::AcceptFailed(error), PAUSE_AFTER_FAILURE),
+            Some(Err(error)) => {
+                let pause = failures.on_failure(&error)?;
+                (ServerEvent::AcceptFailed(error), pause)
+            }
         };
         self.ports[index].due = Some(self.clock.now() + pause);
         self.mailbox.report(event);
@@ -227,7 +238,6 @@ impl Listeners {
 /// Connections accepted from one port in one batch. Each takes about 10 µs to open and 20 µs to
 /// close, and all replies wait for the end of the batch.
 const ACCEPTED_MAX: usize = 16;
-const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(100);
 
 // Only Linux can bind an address twice, and shut down a listener.
 #[cfg(test)]
@@ -235,7 +245,60 @@ const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(100);
 mod tests {
     use super::*;
     use crate::ports::BoundPort;
+    use rustix::io::Errno;
     use std::sync::mpsc;
+
+    /// Accepts from a port whose first `count` calls fail with `errno`, until it pauses. Returns
+    /// whether it has reached the connection behind those failures.
+    fn accepts_without_a_pause(errno: Errno, count: usize) -> bool {
+        let port = BoundPort::bind(Listener::Client, ([127, 0, 0, 1], 0).into()).unwrap();
+        let client_address = port.address();
+        let (all, backlog) = (vec![port.into()], 1);
+        let ports = Ports {
+            client_address,
+            all,
+            backlog,
+        };
+        let register = move |listener: TcpListener, _| -> io::Result<AcceptFn> {
+            listener.set_nonblocking(false)?;
+            let mut calls = 0;
+            Ok(Box::new(move || {
+                calls += 1;
+                match calls.cmp(&(count + 1)) {
+                    std::cmp::Ordering::Less => Err(errno.into()),
+                    std::cmp::Ordering::Equal => listener.accept(),
+                    std::cmp::Ordering::Greater => Err(io::ErrorKind::WouldBlock.into()),
+                }
+            }))
+        };
+        let mut listeners =
+            Listeners::new(ports, Clock::start(), Mailbox::new(drop), register).unwrap();
+        let _client = TcpStream::connect(client_address).unwrap();
+        while listeners.next_deadline() == Some(Instant::ZERO) {
+            if !listeners.accept().is_empty() {
+                return true;
+            }
+        }
+        false
+    }
+
+    #[test]
+    fn aborted_connections_do_not_delay_the_next_one() {
+        for errno in [
+            Errno::CONNABORTED,
+            Errno::CONNRESET,
+            Errno::INVAL,
+            Errno::PROTO,
+        ] {
+            assert!(accepts_without_a_pause(errno, 2_000), "{errno}");
+        }
+    }
+
+    #[test]
+    fn a_port_pauses_without_descriptors_or_if_it_keeps_failing() {
+        assert!(!accepts_without_a_pause(Errno::MFILE, 1));
+        assert!(!accepts_without_a_pause(Errno::INVAL, 10_000));
+    }
 
     #[test]
     fn a_closed_port_is_free_while_a_child_process_still_shares_its_socket() {

@@ -1,5 +1,6 @@
 //! Accepts and dials connections on the caller's runtime, with one task for each.
 
+use crate::accept::next_connection;
 use crate::link::{self, LinkEvent, Report, SocketEnd};
 use crate::notice::{Notify, Throttled};
 use crate::stream::{Stream, Transport};
@@ -69,8 +70,8 @@ impl Listeners {
 
     async fn accept(&self) -> (PeerPort, io::Result<(TcpStream, SocketAddr)>) {
         tokio::select! {
-            accepted = self.quorum.0.accept() => (PeerPort::Quorum, accepted),
-            accepted = self.election.0.accept() => (PeerPort::Election, accepted),
+            accepted = next_connection(|| self.quorum.0.accept()) => (PeerPort::Quorum, accepted),
+            accepted = next_connection(|| self.election.0.accept()) => (PeerPort::Election, accepted),
         }
     }
 }

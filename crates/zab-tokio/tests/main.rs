@@ -5,6 +5,7 @@
     reason = "a failed test shows the nodes' notices"
 )]
 
+mod accepting;
 mod backup;
 mod cancelling;
 mod cluster;

@@ -5,7 +5,7 @@ use super::connections::Connections;
 use super::https::{Accepted, Duplex, Https};
 use super::service::service;
 use super::{Handler, Response};
-use shell_core::{Clock, Repeats};
+use shell_core::{AcceptFailures, Clock, Repeats};
 use std::future::ready;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
@@ -41,17 +41,12 @@ impl Port {
         let https = Arc::new(self.https(log).await);
         let listener = self.listen(log).await;
         loop {
-            match listener.accept().await {
-                Ok((stream, from)) => {
-                    let (handler, https, idle) = (handler.clone(), https.clone(), self.idle);
-                    connections.admit(from.ip(), async move {
-                        // The client notices a failed connection, so it is not logged.
-                        let _ = serve_client(stream, handler, (*https).as_ref(), idle).await;
-                    });
-                }
-                // Most likely no descriptor is left.
-                Err(_) => time::sleep(RETRY_PAUSE).await,
-            }
+            let (stream, from) = next_connection(|| listener.accept()).await;
+            let (handler, https, idle) = (handler.clone(), https.clone(), self.idle);
+            connections.admit(from.ip(), async move {
+                // The client notices a failed connection, so it is not logged.
+                let _ = serve_client(stream, handler, (*https).as_ref(), idle).await;
+            });
         }
     }
 
@@ -130,6 +125,20 @@ impl Port {
     }
 }
 
+/// Calls `accept` until it succeeds.
+async fn next_connection<T, F: Future<Output = io::Result<T>>>(mut accept: impl FnMut() -> F) -> T {
+    let mut failures = AcceptFailures::default();
+    loop {
+        let pause = match accept().await {
+            Ok(connection) => return connection,
+            Err(error) => failures.on_failure(&error),
+        };
+        if let Some(pause) = pause {
+            time::sleep(pause).await;
+        }
+    }
+}
+
 async fn serve_client(
     socket: TcpStream,
     handler: Arc<impl Handler>,
@@ -160,3 +169,19 @@ async fn serve_client(
 }
 
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::pin::pin;
+    use std::task::{Context, Poll, Waker};
+
+    #[test]
+    fn aborted_connections_do_not_delay_the_next_one() {
+        let aborted = (0..2_000).map(|_| Err(io::ErrorKind::ConnectionAborted.into()));
+        let mut results = aborted.chain([Ok("next")]);
+        let next = pin!(next_connection(|| ready(results.next().unwrap())));
+        let polled = next.poll(&mut Context::from_waker(Waker::noop()));
+        assert_eq!(polled, Poll::Ready("next"));
+    }
+}

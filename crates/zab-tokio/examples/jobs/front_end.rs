@@ -2,7 +2,7 @@
 
 use crate::queue::{Command, Queue, Reply};
 use std::error::Error;
-use std::io;
+use std::io::{self, ErrorKind};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use zab_tokio::Handle;
@@ -13,8 +13,16 @@ const USAGE: &str = "use add TEXT, claim SECONDS, finish ID TOKEN, list or leade
 pub(crate) async fn serve(port: u16, node: &Handle<Queue>) -> io::Result<()> {
     let listener = TcpListener::bind(("127.0.0.1", port)).await?;
     loop {
-        let (client, _) = listener.accept().await?;
-        tokio::spawn(serve_client(client, node.clone()));
+        match listener.accept().await {
+            Ok((client, _)) => drop(tokio::spawn(serve_client(client, node.clone()))),
+            // The client has left before it was accepted. macOS then returns no address.
+            Err(error)
+                if matches!(
+                    error.kind(),
+                    ErrorKind::ConnectionAborted | ErrorKind::InvalidInput
+                ) => {}
+            Err(error) => return Err(error),
+        }
     }
 }
 
