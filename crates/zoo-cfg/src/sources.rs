@@ -11,7 +11,6 @@ use crate::memory::memory_limit;
 use crate::migration::migrate_from;
 use crate::observer_port::observer_port;
 use crate::peer_auth::peer_auth_rules;
-use crate::properties::is_unicode;
 use crate::session_secrets::session_secrets;
 use crate::settings::redacted;
 use crate::text::path_syntax_hint;
@@ -131,7 +130,7 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
     let Source {
         name,
         properties,
-        is_unicode,
+        bytes,
     } = source(arguments)?;
     if let [file] = arguments {
         warnings.extend(env_script_warnings(Path::new(file), &defines));
@@ -141,7 +140,7 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
     let invalid = |error| LoadError::Config(name.clone(), with_misspellings(error, &about_keys));
     warnings.extend_from_slice(&about_keys);
     warnings.extend(directory_warnings(&settings));
-    warnings.extend(adopt_latin_1_directories(&mut settings, is_unicode));
+    warnings.extend(adopt_latin_1_directories(&mut settings, &bytes));
     let read = read_file;
     let built = adopt_listed_secure_port(&mut settings, &read)
         .and_then(|()| ServerConfig::build(&settings, &read));
@@ -223,11 +222,11 @@ pub fn client_port_of(file: &str) -> Result<(String, Option<TlsOptions>), LoadEr
     let Source {
         name,
         properties,
-        is_unicode,
+        bytes,
     } = source(&[file.to_owned()])?;
     let found = Settings::resolve(&properties, &defines).and_then(|(mut settings, _)| {
         let read = read_file;
-        adopt_latin_1_directories(&mut settings, is_unicode);
+        adopt_latin_1_directories(&mut settings, &bytes);
         adopt_listed_secure_port(&mut settings, &read)?;
         local_client(&settings, &read)
     });
@@ -281,8 +280,8 @@ struct Source {
     /// The name for errors.
     name: String,
     properties: Vec<Property>,
-    /// See [`is_unicode`].
-    is_unicode: bool,
+    /// The content of the file, if there is one.
+    bytes: Vec<u8>,
 }
 
 /// Reads the config file, or converts `PORT DATADIR ...` to properties.
@@ -310,7 +309,7 @@ fn source(arguments: &[String]) -> Result<Source, LoadError> {
         return Ok(Source {
             name: "the arguments".to_owned(),
             properties: properties.collect(),
-            is_unicode: true,
+            bytes: Vec::new(),
         });
     }
     let path = PathBuf::from(arguments.first().expect("clap wants at least one"));
@@ -327,7 +326,7 @@ fn source(arguments: &[String]) -> Result<Source, LoadError> {
         None => Ok(Source {
             name,
             properties,
-            is_unicode: is_unicode(&bytes),
+            bytes,
         }),
     }
 }
