@@ -8,6 +8,7 @@ use shell_core::apache_data::{RECORD, SEEN, has_changed, line, our_files, ours};
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use vivarium_log::Log;
 use wal::Wal;
 use wal_fs::{DataDirectories, FileDisk, WhenMissing};
@@ -39,7 +40,7 @@ impl Source {
     }
 }
 
-/// A process that has the newest log open, as far as `/proc` shows. Apache takes no lock.
+/// A process that has the newest log open, as far as the system shows. Apache takes no lock.
 fn opened(files: &ApacheFiles) -> Option<(String, PathBuf)> {
     let log = files.logs.last()?.1.canonicalize().ok()?;
     let has_log = |process: &fs::DirEntry| {
@@ -47,8 +48,27 @@ fn opened(files: &ApacheFiles) -> Option<(String, PathBuf)> {
         let mut descriptors = descriptors.into_iter().flatten().flatten();
         descriptors.any(|it| fs::read_link(it.path()).is_ok_and(|target| target == log))
     };
-    let process = fs::read_dir("/proc").ok()?.flatten().find(has_log)?;
-    Some((process.file_name().display().to_string(), log))
+    let process = match fs::read_dir("/proc") {
+        Ok(processes) => processes
+            .flatten()
+            .find(has_log)?
+            .file_name()
+            .display()
+            .to_string(),
+        Err(_) => listed_by_lsof(&log)?,
+    };
+    Some((process, log))
+}
+
+/// A process that has the file open. macOS has no `/proc`, but always has `lsof`.
+fn listed_by_lsof(file: &Path) -> Option<String> {
+    let listed = Command::new("lsof")
+        .args(["-t", "--"])
+        .arg(file)
+        .output()
+        .ok()?;
+    let ids = String::from_utf8_lossy(&listed.stdout);
+    ids.lines().next().map(str::to_owned)
 }
 
 /// Whether `vivarium-1` has other files than those of an interrupted import.

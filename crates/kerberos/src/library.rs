@@ -107,7 +107,7 @@ impl GssApi {
         let why = first.map(|error| error.to_string()).unwrap_or_default();
         Err(KerberosError(format!(
             "cannot load the MIT Kerberos library ({why}); install libgssapi-krb5-2 or krb5-libs \
-             (Heimdal is not supported)"
+             (Kerberos needs Linux, and Heimdal is not supported)"
         )))
     }
 

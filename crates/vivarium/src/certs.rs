@@ -39,7 +39,7 @@ pub enum CertsError {
     Name(String),
     /// Two certificates would have the same file.
     #[error(
-        "the name `{0}` is used twice, so one certificate would overwrite another; choose another name"
+        "the name `{0}` is used twice if case is ignored, as on macOS, so one certificate could overwrite another; choose another name"
     )]
     NameTaken(String),
 }
@@ -90,10 +90,18 @@ fn check_names(
     for name in clients {
         planned.push((client_file(name), name.as_str(), &[]));
     }
+    // A directory that cannot be listed is new, or fails later.
+    let existing = fs::read_dir(directory).into_iter().flatten().flatten();
+    let existing = Vec::from_iter(existing.filter_map(|it| it.file_name().into_string().ok()));
     for own @ (file, name, _) in &planned {
-        // Asking for the same certificate twice loses nothing.
-        let is_shared = planned.iter().any(|other| other.0 == *file && other != own);
-        if is_shared || file == AUTHORITY_FILE {
+        // Some file systems ignore case, and the files may be copied to one.
+        let is_same_file = |other: &str| without_case(other) == without_case(file);
+        // Asking for the same certificate twice loses nothing, and neither does renewing one.
+        let is_shared = planned
+            .iter()
+            .any(|other| is_same_file(&other.0) && other != own)
+            || !existing.contains(file) && existing.iter().any(|other| is_same_file(other));
+        if is_shared || is_same_file(AUTHORITY_FILE) {
             return Err(CertsError::NameTaken((*name).to_owned()));
         }
         let path = directory.join(file);
@@ -102,6 +110,11 @@ fn check_names(
         }
     }
     Ok(())
+}
+
+/// Goes through upper case, because some letters have two lower-case forms.
+fn without_case(name: &str) -> String {
+    name.to_uppercase().to_lowercase()
 }
 
 fn check_hosts(names: &[&str]) -> Result<(), CertsError> {

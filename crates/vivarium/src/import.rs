@@ -4,8 +4,9 @@ use crate::cli::ImportArguments;
 use crate::outcome::ServeError;
 use apache_convert::{MoveError, import};
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, ToSocketAddrs};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
 use std::path::Path;
+use std::time::Duration;
 use vivarium_log::Log;
 use zoo_cfg::ServerConfig;
 
@@ -32,16 +33,21 @@ pub fn configured(given: &ImportArguments) -> Result<ConfiguredImport, ServeErro
         .map_err(|error| ServeError::Arguments(error.to_string()))?;
     let has_log_dir = config.data_log_dir != config.data_dir;
     let log_dir = has_log_dir.then(|| config.data_log_dir.clone());
-    let client_host = config.client_host.clone();
-    let client_host = client_host.unwrap_or_else(|| Ipv4Addr::LOCALHOST.to_string());
+    let secure = loaded.encryption.clients.and_then(|tls| tls.secure_port);
+    let clients = [(config.client_host.clone(), config.client_port)]
+        .into_iter()
+        .chain(secure);
+    let clients = clients.map(|(host, port)| {
+        (
+            host.unwrap_or_else(|| Ipv4Addr::LOCALHOST.to_string()),
+            port,
+        )
+    });
     let election = config
         .own_line()
         .map(|own| (own.host.clone(), own.election_port));
     Ok(ConfiguredImport {
-        addresses: [(client_host, config.client_port)]
-            .into_iter()
-            .chain(election)
-            .collect(),
+        addresses: clients.chain(election).collect(),
         arguments: ImportArguments {
             from: config.data_dir.clone(),
             to: config.data_dir,
@@ -60,9 +66,8 @@ impl ConfiguredImport {
     /// If one of the server's ports is in use, or as [`import`].
     pub fn run(&self, log: Log) -> Result<(), MoveError> {
         // Apache takes no lock, and opens its log only for the first write.
-        let is_in_use = |address: &SocketAddr| {
-            TcpListener::bind(address).is_err_and(|it| it.kind() == io::ErrorKind::AddrInUse)
-        };
+        let is_in_use =
+            |address: &SocketAddr| is_taken(*address, TcpListener::bind(address).map(drop));
         let resolved = self
             .addresses
             .iter()
@@ -73,6 +78,24 @@ impl ConfiguredImport {
         }
         import(&self.arguments, log)
     }
+}
+
+/// Whether a program on this machine listens at `address`, given the outcome of binding it.
+fn is_taken(mut address: SocketAddr, bound: io::Result<()>) -> bool {
+    // Any other error shows that the address is not local, or cannot be checked.
+    if let Err(error) = bound {
+        return error.kind() == io::ErrorKind::AddrInUse;
+    }
+    // On macOS and the BSDs, a bind succeeds beside a listener on the wildcard address.
+    if address.ip().is_unspecified() {
+        address.set_ip(match address {
+            SocketAddr::V4(_) => Ipv4Addr::LOCALHOST.into(),
+            SocketAddr::V6(_) => Ipv6Addr::LOCALHOST.into(),
+        });
+    }
+    let connected = TcpStream::connect_timeout(&address, Duration::from_millis(100));
+    // A socket that is given the very port that it dials connects to itself.
+    connected.is_ok_and(|socket| socket.local_addr().ok() != Some(address))
 }
 
 /// Repeats the shell's check for Apache's data after a failed start, to name the commands that fit
@@ -88,4 +111,28 @@ pub(crate) fn check_start(config: &ServerConfig, path: Option<&Path>) -> Result<
     let checked =
         apache_convert::check_start(directories, path.filter(|it| is_enough(it)), has_peers);
     Ok(checked.map_err(io::Error::other)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_listener_is_noticed_even_if_its_port_can_be_bound() {
+        let apache = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = apache.local_addr().unwrap();
+        assert!(is_taken(address, Ok(())));
+        assert!(is_taken(
+            (Ipv4Addr::UNSPECIFIED, address.port()).into(),
+            Ok(())
+        ));
+        // A listener at an address that is not local runs on another machine.
+        assert!(!is_taken(
+            address,
+            Err(io::ErrorKind::AddrNotAvailable.into())
+        ));
+        // The port of a connected socket is in nobody else's hands, and has no listener.
+        let client = TcpStream::connect(address).unwrap();
+        assert!(!is_taken(client.local_addr().unwrap(), Ok(())));
+    }
 }

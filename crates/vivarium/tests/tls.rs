@@ -305,6 +305,7 @@ fn certs_changes_no_file_if_it_refuses_a_name() {
         (&["--client", &"x".repeat(250)], "too long"),
         (&["*.test", "--client", "any.test"], "used twice"),
         (&["zk1,10.0.0.1"], "used twice"),
+        (&["--client", "Client"], "used twice"),
     ] {
         let (code, _, error) = run(&[&["certs", &folder, "zk1"], names].concat());
         assert!(code != Some(0) && error.contains(why), "{names:?}: {error}");
@@ -340,7 +341,14 @@ fn certs_replaces_every_file_durably() {
 fn certs_never_writes_one_certificate_over_another() {
     let home = TestDir::new();
     let folder = home.path().join("certs").display().to_string();
-    for names in [&["zk1", "--client", "zk1"][..], &["client"], &["authority"]] {
+    for names in [
+        &["zk1", "--client", "zk1"][..],
+        &["client"],
+        &["authority"],
+        &["zk1", "ZK1"],
+        &["zk1", "--client", "Authority"],
+        &["zk1", "--client", "é", "--client", "É"],
+    ] {
         let (code, _, error) = run(&[&["certs", &folder], names].concat());
         assert!(
             code != Some(0) && error.contains("is used twice"),

@@ -136,9 +136,9 @@ fn a_start_is_refused_before_the_import_and_after_apache_has_written_again() {
     }
 }
 
-// The import finds open files through `/proc`.
+// The import finds open files through `/proc` or `lsof`.
 #[test]
-#[cfg(target_os = "linux")]
+#[cfg(any(target_os = "linux", target_os = "macos"))]
 fn an_import_is_refused_while_the_log_is_open() {
     let server = Server::new("data");
     let _apache = fs::File::open(server.log.join("version-2/log.2")).unwrap();
