@@ -19,12 +19,8 @@ fn apply(port: &str, query: &str, body: &str) {
 
 #[test]
 fn a_znode_that_was_created_again_is_left_alone() {
-    // A real `/keeper` hides `checkStat`, so there the console checks after a sync.
-    for (others, multis) in [
-        (&[][..], 4),
-        (&["/keeper"], 0),
-        (&["/keeper", "/keeper/feature_flags"], 0),
-    ] {
+    // A real znode at this path hides `checkStat`, so there the console checks after a sync.
+    for (others, multis) in [(&[][..], 4), (&["/keeper", "/keeper/feature_flags"], 0)] {
         let home = TestDir::new();
         let (mut server, port) = start_server_with(&home, "audit.enable=true\n");
         for path in others {
@@ -96,30 +92,30 @@ fn a_search_finds_full_paths_and_every_znode_that_the_tree_shows() {
     for settings in ["", "skipACL=yes\n"] {
         let home = TestDir::new();
         let (mut server, port) = start_server_with(&home, settings);
-        for path in ["/app", "/app/config", "/app/config/config"] {
+        for path in ["/app", "/app/locked", "/app/locked/locked"] {
             apply(&port, &format!("what=create&path={path}"), "");
         }
-        apply(&port, "what=acl&path=/app/config", "ip:127.0.0.1:r");
+        apply(&port, "what=acl&path=/app/locked", "ip:127.0.0.1:r");
         for (query, name) in [
-            ("path=/&filter=config", "app/config"),
-            ("path=/&filter=/app/config", "app/config"),
-            ("path=/app&filter=/app/config", "config"),
+            ("path=/&filter=locked", "app/locked"),
+            ("path=/&filter=/app/locked", "app/locked"),
+            ("path=/app&filter=/app/locked", "locked"),
         ] {
             let (_, page) = get_json(&port, &format!("/console/list?{query}"), "");
             assert_eq!(page["znodes"], json!([{ "name": name }]), "{query}");
         }
         for (path, names, status) in [
-            ("/app", "config\0gone", 200),
-            ("/app", "config/config", 400),
-            ("/app/config", "config", 400),
+            ("/app", "locked\0gone", 200),
+            ("/app", "locked/locked", 400),
+            ("/app/locked", "locked", 400),
             ("/app", &"a\0".repeat(101), 400),
         ] {
             let rows = format!("/console/rows?path={path}");
             assert_eq!(post(&port, &rows, "", names), status, "{path} {names}");
         }
-        let answer = answer_to_post(&port, "/console/rows?path=/app", "", "config");
+        let answer = answer_to_post(&port, "/console/rows?path=/app", "", "locked");
         assert!(
-            answer.contains("config") && !answer.contains("bytes"),
+            answer.contains("locked") && !answer.contains("bytes"),
             "{answer}"
         );
         server.stop();

@@ -58,7 +58,9 @@ impl Change<'_> {
                 data: Some(data),
                 version,
             } => await_write(client.set_data(&path, &data, version)).await,
-            write => await_write(client.multi(vec![write])).await,
+            write @ (MultiOp::SetData { .. } | MultiOp::Check { .. }) => {
+                await_write(client.multi(vec![write])).await
+            }
         };
         outcome.map_err(|error| self.failure(error))
     }
@@ -102,10 +104,12 @@ impl Change<'_> {
     fn not_as_seen(&self, seen: Seen<'_>, code: ErrorCode) -> Failure {
         self.operation.log_denial();
         let path = seen.path;
-        let why = match code {
-            ErrorCode::BadVersion => format!("{path} was deleted and created again"),
-            ErrorCode::NoNode => format!("{path} no longer exists"),
-            code => format!("{path} cannot be checked: {code}"),
+        let why = if code == ErrorCode::BadVersion {
+            format!("{path} was deleted and created again")
+        } else if code == ErrorCode::NoNode {
+            format!("{path} no longer exists")
+        } else {
+            format!("{path} cannot be checked: {code}")
         };
         Failure::refused(code, format!("nothing was changed, because {why}"))
     }
@@ -149,7 +153,7 @@ pub(super) async fn client(admin: &Admin, auth: Auth) -> Outcome<Client> {
     Ok(client)
 }
 
-/// A migration or a real `/keeper` hides the virtual znode, whose `czxid` is 0.
+/// A migration or a real znode at its path hides the virtual znode, whose `czxid` is 0.
 async fn has_check_stat(client: &Client) -> Result<bool, Error> {
     match client.get_data(KEEPER_FEATURES).await {
         Ok(node) => Ok(node.stat.czxid == Zxid(0)),
