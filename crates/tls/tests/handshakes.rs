@@ -158,7 +158,7 @@ fn a_store_is_read_by_its_content_whatever_wrote_and_named_it() {
 fn assert_identifies(name: &str, password: &str) {
     let own = [("keyStore.location", name), ("keyStore.password", password)];
     let (mut client, mut server) = sessions(&[&own, &CLIENT[2..]].concat(), &SERVER, "localhost");
-    handshake(&mut client, &mut server).unwrap();
+    handshake(&mut client, &mut server).expect("a handshake");
     assert!(server.peer().is_some());
 }
 

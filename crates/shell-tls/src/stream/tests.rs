@@ -83,7 +83,7 @@ fn records(session: &mut Session, mut sent: &[u8]) -> Vec<Vec<u8>> {
 }
 
 fn message(length: u32) -> Vec<u8> {
-    let body = (0..length).map(|number| number.to_le_bytes()[0]);
+    let body = (0..length).map(|number| number.to_be_bytes()[3]);
     length.to_be_bytes().into_iter().chain(body).collect()
 }
 
