@@ -15,9 +15,13 @@ from pathlib import Path
 CONFIGURATION = """<clickhouse>
 <logger><level>trace</level><console>1</console></logger>
 <keeper_map_path_prefix>/clickhouse/maps</keeper_map_path_prefix>
-<zookeeper>{nodes}<session_timeout_ms>10000</session_timeout_ms></zookeeper>
+{tls}<zookeeper>{nodes}<session_timeout_ms>10000</session_timeout_ms></zookeeper>
 </clickhouse>
 """
+TLS_CONFIGURATION = """<openSSL><client><caConfig>{}/authority.pem</caConfig></client></openSSL>
+"""
+# The directory of the certificates, if ClickHouse uses TLS.
+TLS = os.environ.get("INTEROP_TLS")
 NOT_OFFERED = ["LIST_WITH_OPTIONS"]
 
 
@@ -50,9 +54,10 @@ def main() -> None:
     folder, servers = Path(sys.argv[1]), sys.argv[2].split(",")
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
-    node = "<node><host>{}</host><port>{}</port></node>"
-    nodes = "".join(node.format(*server.split(":")) for server in servers)
-    (folder / "config.xml").write_text(CONFIGURATION.format(nodes=nodes))
+    node = "<node><host>{}</host><port>{}</port><secure>{}</secure></node>"
+    nodes = "".join(node.format(*server.split(":"), 1 if TLS else 0) for server in servers)
+    tls = TLS_CONFIGURATION.format(TLS) if TLS else ""
+    (folder / "config.xml").write_text(CONFIGURATION.format(nodes=nodes, tls=tls))
     os.chdir(folder)  # the library reads the config.xml that lies there
     log = Log()
     import chdb

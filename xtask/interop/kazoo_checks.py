@@ -10,10 +10,12 @@ With process ids, the last check kills the server that holds its session.
 import os
 import signal
 import socket
+import ssl
 import sys
 import time
 import traceback
 from collections import namedtuple
+from concurrent.futures import ThreadPoolExecutor
 
 from kazoo.client import KazooClient, KazooState
 from kazoo.exceptions import (
@@ -31,6 +33,11 @@ from kazoo.security import OPEN_ACL_UNSAFE, make_acl, make_digest_acl
 PATIENCE = 15
 # Servers look for emptied containers once a minute unless they are told otherwise.
 REAPED_WITHIN = 75
+# A stalled client waits for its next ping, about a third of its session timeout.
+STALL = 2
+# The directory of the certificates, if clients use TLS.
+TLS = os.environ.get("INTEROP_TLS")
+TRANSPORT = {"use_ssl": True, "ca": f"{TLS}/authority.pem"} if TLS else {}
 CHECKS = []
 
 
@@ -57,7 +64,7 @@ class Ensemble:
         self.emptied_container = None
 
     def client(self, timeout=10.0, hosts=None, **options):
-        client = KazooClient(hosts=hosts or self.hosts, timeout=timeout, **options)
+        client = KazooClient(hosts=hosts or self.hosts, timeout=timeout, **TRANSPORT, **options)
         client.start(timeout=PATIENCE)
         self.clients.append(client)
         return client
@@ -78,6 +85,19 @@ def wait_for(what, condition, patience=PATIENCE):
     while not condition():
         assert time.monotonic() < deadline, "waited for " + what
         time.sleep(0.01)
+
+
+def dial(host, port):
+    wire = socket.create_connection((host, port), timeout=PATIENCE)
+    if not TLS:
+        return wire
+    return ssl.create_default_context(cafile=TRANSPORT["ca"]).wrap_socket(wire, server_hostname=host)
+
+
+def four_letter_word(zk, word):
+    with dial(*zk._connection._socket.getpeername()[:2]) as wire:
+        wire.sendall(word)
+        return wire.recv(8192).decode()
 
 
 def raises(kind, function, *arguments, **named):
@@ -134,6 +154,9 @@ def _(ensemble, root):
     assert zk.connected
     session, password = zk.client_id
     assert session != 0 and len(password) == 16
+    if TLS:
+        # kazoo's own method fails over TLS, because it passes the port as the host name.
+        zk.command = lambda word: four_letter_word(zk, word)
     assert zk.server_version() >= (3, 4, 0)
     assert zk.command(b"ruok") == "imok"
     assert "Mode:" in zk.command(b"srvr")
@@ -165,7 +188,7 @@ def _(ensemble, root):
 def _(ensemble, root):
     other = ensemble.client()
     host, _, port = next(iter(ensemble.servers)).rpartition(":")
-    wire = socket.create_connection((host, int(port)), timeout=PATIENCE)
+    wire = dial(host, int(port))
     connect = int_struct.pack(0) + long_struct.pack(0) + int_struct.pack(1)
     connect += long_struct.pack(0) + write_buffer(bytes(16)) + b"\0"
     wire.sendall(int_struct.pack(len(connect)) + connect)
@@ -337,6 +360,61 @@ def _(ensemble, root):
     for n, written, read in pending:
         assert written.get(timeout=PATIENCE).version == n
         assert read.get(timeout=PATIENCE)[0] == b"%d" % n
+
+
+def never_stalls(act):
+    for _ in range(5):
+        started = time.monotonic()
+        act()
+        took = time.monotonic() - started
+        assert took < STALL, f"it took {took:.1f} s"
+
+
+@check("no stall: a write to a watched znode")
+def _(ensemble, root):
+    zk = ensemble.client()
+
+    def act():
+        seen = Events()
+        zk.get(root, watch=seen)
+        zk.set(root, b"x")
+        seen.expect(("CHANGED", root))
+
+    never_stalls(act)
+
+
+@check("no stall: pipelined reads")
+def _(ensemble, root):
+    zk = ensemble.client()
+
+    def act():
+        for reply in [zk.get_async(root) for _ in range(20)]:
+            reply.get(timeout=PATIENCE)
+
+    never_stalls(act)
+
+
+@check("no stall: two events of one multi")
+def _(ensemble, root):
+    zk, writer = ensemble.client(), ensemble.client()
+    paths = [zk.create(root + "/a"), zk.create(root + "/b")]
+
+    def act():
+        seen, multi = Events(), writer.transaction()
+        for path in paths:
+            zk.get(path, watch=seen)
+            multi.set_data(path, b"x")
+        multi.commit()
+        seen.expect(*[("CHANGED", path) for path in paths])
+
+    never_stalls(act)
+
+
+@check("no stall: threads that share a session")
+def _(ensemble, root):
+    zk = ensemble.client()
+    with ThreadPoolExecutor(4) as threads:
+        never_stalls(lambda: list(threads.map(zk.set, [root] * 4, [b"x"] * 4)))
 
 
 @check("after a sync every server shows what was written before it")

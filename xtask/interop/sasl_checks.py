@@ -19,6 +19,9 @@ from kazoo.exceptions import InvalidACLError, NoAuthError
 from kazoo.security import make_acl
 
 PATIENCE = 15
+# The directory of the certificates, if clients use TLS.
+TLS = os.environ.get("INTEROP_TLS")
+TRANSPORT = {"use_ssl": True, "ca": f"{TLS}/authority.pem"} if TLS else {}
 CHECKS = []
 
 
@@ -42,7 +45,7 @@ class Servers:
                 "username": user,
                 "password": password,
             }
-        client = KazooClient(hosts=hosts, timeout=10.0, **options)
+        client = KazooClient(hosts=hosts, timeout=10.0, **TRANSPORT, **options)
         self.clients.append(client)
         client.start(timeout=PATIENCE)
         return client

@@ -1,11 +1,13 @@
 import static org.apache.zookeeper.CreateMode.*;
 
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
@@ -42,6 +44,7 @@ final class Basics {
         checks.put("namespaces, compression and ACLs", Basics::dressing);
         checks.put("watches of all kinds fire, and are set again elsewhere", Basics::watches);
         checks.put("background operations call back in order", Basics::background);
+        checks.put("no stall: threads pipeline reads and writes of watched znodes", Basics::noStall);
         checks.put("the ensemble tracker leaves the connect string alone", Basics::tracker);
     }
 
@@ -223,6 +226,30 @@ final class Basics {
         for (String event : events) {
             String next = queue.poll(World.PATIENCE_SECONDS, TimeUnit.SECONDS);
             World.require(event.equals(next), "expected " + event + ", seen " + next);
+        }
+    }
+
+    private static void noStall(World world) throws Exception {
+        CuratorFramework client = world.client();
+        List<Callable<Boolean>> threads = new ArrayList<>();
+        for (int n = 0; n < 4; n++) {
+            String path = client.create().creatingParentsIfNeeded().forPath(world.root + "/" + n);
+            threads.add(() -> {
+                // Two replies and an event.
+                CountDownLatch due = new CountDownLatch(3);
+                Watcher watcher = event -> due.countDown();
+                client.getData().usingWatcher(watcher)
+                        .inBackground((any, event) -> due.countDown()).forPath(path);
+                client.setData().inBackground((any, event) -> due.countDown()).forPath(path);
+                return due.await(World.STALL_SECONDS, TimeUnit.SECONDS);
+            });
+        }
+        world.middle(client);
+        world.settle(List.of(client));
+        // A write succeeds only once the client's server follows the new leader.
+        client.setData().forPath(world.root);
+        for (int round = 0; round < 5; round++) {
+            World.require(!World.together(threads).contains(false), "it stalls");
         }
     }
 

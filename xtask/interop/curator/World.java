@@ -40,6 +40,8 @@ final class World {
     }
 
     static final long PATIENCE_SECONDS = 40;
+    /** A stalled client waits for its next ping, a third of its session timeout. */
+    static final long STALL_SECONDS = 2;
     private static final int SESSION_MS = 10_000;
     private static final Pattern REMOTE = Pattern.compile("remoteserver:[^/]*/([0-9.]+:[0-9]+)");
     private static final BufferedReader ANSWERS =

@@ -5,8 +5,11 @@ package main
 
 import (
 	"bufio"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"reflect"
 	"runtime"
@@ -19,6 +22,9 @@ import (
 )
 
 const patience = 30 * time.Second
+
+// A stalled client waits for its next ping, a third of its session timeout.
+const stall = 2 * time.Second
 
 var (
 	servers []string
@@ -81,6 +87,22 @@ func ask(wish string) string {
 	return strings.TrimSpace(answer)
 }
 
+// Connects over TLS if the variable INTEROP_TLS names a directory of certificates.
+func dial(network, address string, timeout time.Duration) (net.Conn, error) {
+	folder := os.Getenv("INTEROP_TLS")
+	if folder == "" {
+		return net.DialTimeout(network, address, timeout)
+	}
+	authority, err := os.ReadFile(folder + "/authority.pem")
+	if err != nil {
+		return nil, err
+	}
+	config := &tls.Config{RootCAs: x509.NewCertPool()}
+	config.RootCAs.AppendCertsFromPEM(authority)
+	dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: timeout}, Config: config}
+	return dialer.Dial(network, address)
+}
+
 type world struct {
 	root   string
 	conns  []*zk.Conn
@@ -91,7 +113,7 @@ func (w *world) client(addresses ...string) (*zk.Conn, *history) {
 	if len(addresses) == 0 {
 		addresses = servers
 	}
-	conn, events, err := zk.Connect(addresses, 10*time.Second, zk.WithLogger(silent{}))
+	conn, events, err := zk.Connect(addresses, 10*time.Second, zk.WithLogger(silent{}), zk.WithDialer(dial))
 	good(err)
 	w.conns = append(w.conns, conn)
 	seen := &history{}
@@ -185,6 +207,7 @@ var checks = []check{
 	{"a transaction happens as a whole or not at all", multi},
 	{"a chroot-free client sees the configuration, and sync works", system},
 	{"much at once is answered", load},
+	{"no stall: goroutines that share a session write to znodes that they watch", noStall},
 	{"locks are held by one at a time", locks},
 	{"a protected sequential node is created once", protected},
 	{"four-letter words are understood", words},
@@ -391,6 +414,39 @@ func load(w *world) {
 	value, _, err := conn.Get(w.root)
 	good(err)
 	equal(len(big), len(value))
+}
+
+func noStall(w *world) {
+	conn, _ := w.client()
+	paths := []string{w.root, w.root + "/a", w.root + "/b", w.root + "/c"}
+	for _, path := range paths {
+		_, err := conn.Create(path, nil, 0, open)
+		good(err)
+	}
+	for round := 0; round < 5; round++ {
+		outcomes := make(chan error, len(paths))
+		for _, path := range paths {
+			go func(path string) {
+				_, _, changed, err := conn.GetW(path)
+				if err == nil {
+					_, err = conn.Set(path, nil, -1)
+				}
+				if err == nil {
+					err = (<-changed).Err
+				}
+				outcomes <- err
+			}(path)
+		}
+		deadline := time.After(stall)
+		for range paths {
+			select {
+			case err := <-outcomes:
+				good(err)
+			case <-deadline:
+				require(false, "it stalls")
+			}
+		}
+	}
 }
 
 func locks(w *world) {

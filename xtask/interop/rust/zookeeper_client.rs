@@ -6,12 +6,14 @@ mod common;
 use common::{Fixture, retry, ask_runner, eventually, run, server_of, with_timeout};
 use std::time::Duration;
 use zookeeper_client::{
-    Acl, Acls, AddWatchMode, AuthId, Client, CreateMode, CreateOptions, Error, EventType,
-    LockPrefix, MultiReadResult, MultiWriteError, MultiWriteResult, Permission,
+    Acl, Acls, AddWatchMode, AuthId, Client, Connector, CreateMode, CreateOptions, Error, EventType,
+    LockPrefix, MultiReadResult, MultiWriteError, MultiWriteResult, Permission, TlsOptions,
 };
 
 const OPEN: CreateOptions<'static> = CreateMode::Persistent.with_acls(Acls::anyone_all());
 const EPHEMERAL: CreateOptions<'static> = CreateMode::Ephemeral.with_acls(Acls::anyone_all());
+/// A stalled client waits for its next ping.
+const STALL: Duration = Duration::from_secs(2);
 
 #[tokio::main]
 async fn main() {
@@ -47,6 +49,9 @@ async fn main() {
                 Box::pin(resume_session(fixture))
             }),
             ("concurrent requests succeed", |fixture| Box::pin(load(fixture))),
+            ("no stall: tasks pipeline reads and writes of watched znodes", |fixture| {
+                Box::pin(no_stall(fixture))
+            }),
             (
                 "a session, its ephemerals and its watches go on when its server is killed",
                 |fixture| Box::pin(failover(fixture, Victim::Mine)),
@@ -60,11 +65,21 @@ async fn main() {
     .await;
 }
 
+/// Connects over TLS if the variable `INTEROP_TLS` names a directory of certificates.
+async fn open(connector: Connector, servers: &str) -> Result<Client, Error> {
+    let Ok(folder) = std::env::var("INTEROP_TLS") else {
+        return connector.connect(servers).await;
+    };
+    let authority = std::fs::read_to_string(format!("{folder}/authority.pem")).expect("a file");
+    let options = TlsOptions::new().with_pem_ca(&authority)?;
+    connector.with_tls(options).secure_connect(servers).await
+}
+
 async fn connect(fixture: &Fixture) -> Client {
     let connector = Client::connector()
         .with_session_timeout(Duration::from_secs(10))
         .with_server_version(3, 9, 0);
-    with_timeout("a session", connector.connect(&fixture.servers))
+    with_timeout("a session", open(connector, &fixture.servers))
         .await
         .expect("a session")
 }
@@ -281,10 +296,8 @@ async fn checked(fixture: Fixture) {
 async fn chroot(fixture: Fixture) {
     let zk = connect(&fixture).await;
     zk.mkdir(&format!("{}/inner", fixture.root), &OPEN).await.expect("created");
-    let inner = Client::connector()
-        .connect(&format!("{}{}/inner", fixture.servers, fixture.root))
-        .await
-        .expect("a session");
+    let servers = format!("{}{}/inner", fixture.servers, fixture.root);
+    let inner = open(Client::connector(), &servers).await.expect("a session");
     inner.create("/a", b"1", &OPEN).await.expect("created");
     let (_, _, changed) = inner.get_and_watch_data("/a").await.expect("watched");
     let path = format!("{}/inner/a", fixture.root);
@@ -335,12 +348,12 @@ async fn resume_session(fixture: Fixture) {
     let root = &fixture.root;
     let other = connect(&fixture).await;
     let connector = || Client::connector().with_server_version(3, 9, 0);
-    let first = connector().with_detached().connect(&fixture.servers);
+    let first = open(connector().with_detached(), &fixture.servers);
     let zk = with_timeout("a session", first).await.expect("a session");
     zk.create(root, b"", &EPHEMERAL).await.expect("created");
     let id = zk.session_id();
     let session = zk.into_session();
-    let second = connector().with_session(session).connect(&fixture.servers);
+    let second = open(connector().with_session(session), &fixture.servers);
     let resumed = with_timeout("the session", second).await.expect("resumed");
     assert_eq!(resumed.session_id(), id);
     resumed.set_data(root, b"twin", None).await.expect("written");
@@ -350,7 +363,7 @@ async fn resume_session(fixture: Fixture) {
         other.check_stat(root).await.expect("an answer").is_none()
     })
     .await;
-    let late = connector().with_session(session).connect(&fixture.servers);
+    let late = open(connector().with_session(session), &fixture.servers);
     let refused = with_timeout("a refusal", late).await.expect_err("session closed");
     assert_eq!(refused, Error::SessionExpired);
 }
@@ -374,6 +387,33 @@ async fn load(fixture: Fixture) {
     let big = vec![7; 900_000];
     zk.set_data(root, &big, None).await.expect("written");
     assert_eq!(zk.get_data(root).await.expect("read").0, big);
+}
+
+async fn no_stall(fixture: Fixture) {
+    let zk = connect(&fixture).await;
+    let mut tasks = Vec::new();
+    for number in 0..4 {
+        let zk = zk.clone();
+        let path = format!("{}/{number}", fixture.root);
+        zk.mkdir(&path, &OPEN).await.expect("created");
+        tasks.push(tokio::spawn(async move {
+            for _ in 0..5 {
+                // A call sends its request at once.
+                let read = zk.get_and_watch_data(&path);
+                let write = zk.set_data(&path, b"x", None);
+                let round = async {
+                    let (_, _, watcher) = read.await.expect("watched");
+                    write.await.expect("written");
+                    watcher.changed().await
+                };
+                let event = tokio::time::timeout(STALL, round).await.expect("no stall");
+                assert_eq!(event.event_type, EventType::NodeDataChanged);
+            }
+        }));
+    }
+    for task in tasks {
+        task.await.expect("it succeeds");
+    }
 }
 
 /// Which server is killed.

@@ -8,15 +8,17 @@ mod shell;
 pub(crate) mod stand_in;
 mod suites;
 mod transcript;
+mod transport;
 mod writers;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::{Args, ValueEnum};
 use report::Report;
 use std::fmt;
 use std::ops::Range;
 use std::process::ExitCode;
 use std::time::Instant;
+use transport::Transport;
 
 /// Common `zoo.cfg` lines: the features that some checks need, and fast expiry.
 const CONFIG_LINES: &str = "tickTime=500\nmaxClientCnxns=0\nextendedTypesEnabled=true\n\
@@ -28,6 +30,9 @@ pub(crate) struct Options {
     /// Run only these suites; may be repeated or comma-separated.
     #[arg(long, value_delimiter = ',')]
     only: Vec<Suite>,
+    /// Run only over this transport. By default, a client that has TLS runs its suite over both.
+    #[arg(long, value_enum)]
+    transport: Option<Transport>,
     /// Which servers to test; use Apache as a reference.
     #[arg(long, value_enum, default_value_t = Against::Ours)]
     against: Against,
@@ -77,13 +82,13 @@ enum Suite {
     KazooTests,
     /// Apache's zkCli, with its output compared between Apache and Vivarium.
     JavaShell,
-    /// The C client's shell, compared in the same way, and its load generator.
+    /// The C client's shell, compared in the same way, its load generator, and checks for stalls.
     C,
     /// The recipes of Curator, for Java.
     Curator,
     /// SASL passwords, with kazoo and zkCli.
     Sasl,
-    /// TLS, with the Java client, kazoo, go-zookeeper and zookeeper-client.
+    /// TLS versions and client certificates, with the Java client, kazoo, go-zookeeper and zookeeper-client.
     Tls,
     /// Certificates and stores of many kinds, accepted or rejected as by Apache.
     Certificates,
@@ -121,6 +126,18 @@ enum Suite {
     Differential,
 }
 
+/// The suites of the clients that have TLS. node-zookeeper-client and zookeeper-async have none.
+const ALSO_OVER_TLS: [Suite; 8] = [
+    Suite::Kazoo,
+    Suite::JavaShell,
+    Suite::C,
+    Suite::Curator,
+    Suite::Sasl,
+    Suite::Go,
+    Suite::ZookeeperClient,
+    Suite::Clickhouse,
+];
+
 impl fmt::Display for Suite {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let value = self.to_possible_value().expect("no suite is hidden");
@@ -129,9 +146,20 @@ impl fmt::Display for Suite {
 }
 
 impl Suite {
-    fn run(self, options: &Options, report: &mut Report) -> Result<()> {
+    fn transports(self) -> &'static [Transport] {
+        if ALSO_OVER_TLS.contains(&self) {
+            &[Transport::Plaintext, Transport::Tls]
+        } else {
+            &[Transport::Plaintext]
+        }
+    }
+
+    fn run(self, options: &Options, transport: Transport, report: &mut Report) -> Result<()> {
+        if report.or_skip(transport.prepare()).is_none() {
+            return Ok(());
+        }
         match self {
-            Suite::Kazoo => suites::kazoo::run(options.against, report),
+            Suite::Kazoo => suites::kazoo::run(options.against, transport, report),
             Suite::Shared => suites::shared::run(options.shared_seconds, report),
             Suite::Locks => suites::locks::run(options.against, report),
             Suite::Members => suites::members::run(report),
@@ -140,20 +168,24 @@ impl Suite {
             Suite::Console => suites::console::run(options.against, report),
             Suite::Testbeds => suites::testbeds::run(report),
             Suite::KazooTests => suites::kazoo_tests::run(options.against, report),
-            Suite::JavaShell => suites::java_shell::run(options.against, report),
-            Suite::C => suites::c::run(report),
-            Suite::Curator => suites::curator::run(report),
-            Suite::Sasl => suites::sasl::run(report),
+            Suite::JavaShell => suites::java_shell::run(options.against, transport, report),
+            Suite::C => suites::c::run(transport, report),
+            Suite::Curator => suites::curator::run(transport, report),
+            Suite::Sasl => suites::sasl::run(transport, report),
             Suite::Tls => suites::tls::run(report),
             Suite::Certificates => suites::certificates::run(report),
             Suite::Kerberos => suites::kerberos::run(report),
             Suite::Node => suites::node::run(report),
-            Suite::Go => suites::go::run(report),
-            Suite::ZookeeperClient => suites::rust::run(suites::rust::Crate::Client, report),
-            Suite::ZookeeperAsync => suites::rust::run(suites::rust::Crate::Async, report),
+            Suite::Go => suites::go::run(transport, report),
+            Suite::ZookeeperClient => {
+                suites::rust::run(suites::rust::Crate::Client, transport, report)
+            }
+            Suite::ZookeeperAsync => {
+                suites::rust::run(suites::rust::Crate::Async, transport, report)
+            }
             Suite::ZookeeperAsyncTests => suites::rust::run_tests(report),
             Suite::GoTests => suites::go::run_tests(options.against, report),
-            Suite::Clickhouse => suites::clickhouse::run(report),
+            Suite::Clickhouse => suites::clickhouse::run(transport, report),
             Suite::Kafka => suites::systems::run(&suites::systems::KAFKA, report),
             Suite::Solr => suites::systems::run(&suites::systems::SOLR, report),
             Suite::Hbase => suites::systems::run(&suites::systems::HBASE, report),
@@ -185,11 +217,15 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
         return stand_in::run_again_against_apache();
     }
     let mut reports = Vec::new();
-    for suite in Suite::value_variants() {
-        if options.only.is_empty() || options.only.contains(suite) {
-            let mut report = Report::new(suite.to_string());
+    let is_chosen = |suite: &&Suite| options.only.is_empty() || options.only.contains(suite);
+    for suite in Suite::value_variants().iter().filter(is_chosen) {
+        for &transport in suite.transports() {
+            if options.transport.is_some_and(|only| only != transport) {
+                continue;
+            }
+            let mut report = Report::new(transport.name(&suite.to_string()));
             let start = Instant::now();
-            if let Err(error) = suite.run(options, &mut report) {
+            if let Err(error) = suite.run(options, transport, &mut report) {
                 report.failed(&format!("{suite}: {error:#}"));
             }
             if options.strict {
@@ -200,6 +236,10 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
             reports.push(report);
         }
     }
+    ensure!(
+        !reports.is_empty(),
+        "none of these suites runs over this transport"
+    );
     println!();
     for report in &reports {
         for failure in &report.failed {

@@ -1,14 +1,11 @@
 //! Installs third-party clients with their languages' package managers.
 
+use crate::apache;
 use crate::process::{cargo, exists, output, program, root, target};
 use anyhow::{Context, Result, bail, ensure};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-
-/// Where Debian puts the C library's tools.
-const C_TOOLS: &str = "/usr/lib/zookeeper/bin";
-const C_PACKAGE: &str = "zookeeper-bin";
 
 /// The packages of the Kerberos KDC, its tools and its libraries.
 const KERBEROS: [&str; 9] = [
@@ -132,25 +129,18 @@ fn python(name: &str, packages: &[&str]) -> Result<PathBuf> {
     Ok(python)
 }
 
-/// The directory of the C client's tools. Installs the Debian package if necessary.
+/// The directory of the C client's tools and of our checks, built from Debian's source package.
 pub(super) fn c() -> Result<PathBuf> {
-    let tools = PathBuf::from(C_TOOLS);
-    if !tools.join("cli_mt").is_file() {
-        ensure!(
-            exists("apt-get"),
-            "there is no {C_TOOLS} and no apt-get: install {C_PACKAGE}"
-        );
-        println!("installing {C_PACKAGE}");
-        // Ignore failures: a stale package index may still work.
-        let _ = output(program("apt-get").args(["update", "-qq"]));
-        let arguments = ["install", "-y", "-qq", "--no-install-recommends", C_PACKAGE];
-        output(program("apt-get").args(arguments)).context("apt-get does not install it")?;
-    }
     ensure!(
-        tools.join("cli_mt").is_file(),
-        "{C_PACKAGE} holds no {C_TOOLS}/cli_mt"
+        exists("apt-get"),
+        "the C client comes from Debian's packages, and this is another system"
     );
-    Ok(tools)
+    let folder = folder()?.join("c");
+    fs::create_dir_all(&folder)?;
+    let mut build = program(root().join("xtask/interop/c/build.sh"));
+    output(build.arg(&folder).arg(apache::jars()?))
+        .context("cannot build the C client, which needs a C compiler and libssl-dev")?;
+    Ok(folder)
 }
 
 /// The folder in which Debian's packages of Kerberos are unpacked.

@@ -134,7 +134,7 @@ impl Report {
 
     pub(super) fn summary(&self) -> String {
         let mut text = format!(
-            "{:<18} {:>4} passed, {} failed",
+            "{:<21} {:>4} passed, {} failed",
             self.suite,
             self.passed,
             self.failed.len()

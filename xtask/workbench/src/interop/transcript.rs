@@ -9,6 +9,11 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Write;
 use std::process::Command;
+use std::time::{Duration, Instant};
+
+/// A shell has stalled if a command takes this much longer than its reference. Its session lasts 30
+/// seconds, so a stall ends with a ping after 10.
+const STALL: Duration = Duration::from_secs(5);
 
 /// Describes how to drive one kind of shell.
 pub(super) struct Dialect {
@@ -33,6 +38,13 @@ pub(super) struct Line {
 pub(super) struct Exchange {
     pub(super) typed: String,
     pub(super) answer: Vec<String>,
+    took: Duration,
+}
+
+impl Exchange {
+    pub(super) fn has_stalled(&self, reference: &Exchange) -> bool {
+        self.took > reference.took + STALL
+    }
 }
 
 /// An intended difference in one command's output.
@@ -83,6 +95,7 @@ pub(super) fn record(
         events: 0,
     };
     for (number, line) in std::iter::once(&opening).chain(script).enumerate() {
+        let start = Instant::now();
         if !line.typed.is_empty() {
             shell.send_line(&line.typed.replace("{server}", server))?;
         }
@@ -95,8 +108,10 @@ pub(super) fn record(
         exchanges.push(Exchange {
             typed: line.typed.clone(),
             answer,
+            took: start.elapsed(),
         });
     }
+    let start = Instant::now();
     shell.send_line("quit")?;
     let (text, status) = shell.end()?;
     let mut answer = placeholders.normalise(dialect, &text);
@@ -104,12 +119,13 @@ pub(super) fn record(
     exchanges.push(Exchange {
         typed: "quit".to_owned(),
         answer,
+        took: start.elapsed(),
     });
     Ok(exchanges)
 }
 
 /// Reports for each typed line whether the answers are the same, differ as declared, or differ
-/// otherwise.
+/// otherwise. A stall fails.
 pub(super) fn compare(
     dialect: &Dialect,
     apache: &[Exchange],
@@ -123,6 +139,10 @@ pub(super) fn compare(
     }
     for (theirs, ours) in apache.iter().zip(ours) {
         let what = format!("{name}: {}", theirs.typed);
+        if ours.has_stalled(theirs) {
+            report.failed(&format!("{what}: it stalled for {:.1?}", ours.took));
+            continue;
+        }
         let listed = differences
             .iter()
             .position(|declared| declared.typed == theirs.typed);
@@ -259,6 +279,26 @@ mod tests {
             .map(|line| (line.typed.as_str(), line.events))
             .collect();
         assert_eq!(read, [("set /a b", 2), ("get /a", 0)]);
+    }
+
+    #[test]
+    fn a_right_answer_after_a_stall_fails() {
+        let dialect = Dialect {
+            name: "shell",
+            end_marker: |_| String::new(),
+            is_complete: |_, _, _| true,
+            normalise: |_| Vec::new(),
+        };
+        let after = |seconds| Exchange {
+            typed: "get /".to_owned(),
+            answer: Vec::new(),
+            took: Duration::from_secs(seconds),
+        };
+        for (seconds, passes) in [(2, true), (10, false)] {
+            let mut report = Report::new("suite");
+            compare(&dialect, &[after(1)], &[after(seconds)], &[], &mut report);
+            assert_eq!(report.is_success(), passes);
+        }
     }
 
     #[test]

@@ -1,12 +1,12 @@
 //! The C client's tools: its shell must print the same for Vivarium as for Apache, and its load
-//! generator must report no errors.
+//! generator must report no errors. Our own checks look for stalls.
 
-use super::super::install;
 use super::super::report::Report;
 use super::super::transcript::{Dialect, Difference, Line, compare, parse, record};
+use super::super::transport::Transport;
+use super::super::{checks, install};
 use crate::apache::{self, Settings};
 use crate::ensemble::Ensemble;
-use crate::process::program;
 use anyhow::{Context, Result};
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -34,17 +34,18 @@ const LOAD_NODES: &str = "500";
 const LOAD_ROUNDS: usize = 3;
 const LOAD_TIMEOUT: Duration = Duration::from_secs(60);
 
-pub(in super::super) fn run(report: &mut Report) -> Result<()> {
+pub(in super::super) fn run(transport: Transport, report: &mut Report) -> Result<()> {
     let Some(tools) = report.or_skip(install::c()) else {
         return Ok(());
     };
     let lines = format!("{CONFIG_LINES}extendedTypesEnabled=true\n");
-    let mut ensemble = Ensemble::start("c", 3, &lines)?;
-    match apache::jars() {
-        Ok(_) => transcripts(&tools, &ensemble, report)?,
-        Err(error) => report.skipped(&format!("c: the transcript is not compared: {error:#}")),
+    let mut ensemble = transport.start("c", 3, &lines)?;
+    if let Err(error) = transcripts(&tools, transport, &ensemble, report) {
+        report.failed(&format!("c: the shell: {error:#}"));
     }
-    match load(&tools, &ensemble) {
+    let mut command = transport.program(tools.join("checks"));
+    checks::run(command.arg(ensemble.connect_string()), None, report)?;
+    match load(&tools, transport, &ensemble) {
         Ok(()) => report.ok("c: load_gen"),
         Err(error) => report.failed(&format!("c: load_gen: {error:#}")),
     }
@@ -55,23 +56,40 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
     Ok(())
 }
 
-fn transcripts(tools: &Path, ensemble: &Ensemble, report: &mut Report) -> Result<()> {
+fn transcripts(
+    tools: &Path,
+    transport: Transport,
+    ensemble: &Ensemble,
+    report: &mut Report,
+) -> Result<()> {
     let shell = |server: &str| -> Command {
-        let mut command = program(tools.join("cli_mt"));
+        let mut command = transport.program(tools.join("cli_mt"));
         command.env("TZ", "UTC").arg(server);
         command
     };
     let script = parse(SCRIPT);
     let settings = Settings {
-        lines: CONFIG_LINES,
+        lines: &transport.config(CONFIG_LINES),
         properties: &[("zookeeper.extendedTypesEnabled", "true")],
     };
     let apache = apache::start("c", 3, settings)?;
     let address = apache.clients()[0].to_string();
-    let theirs = record(&DIALECT, "apache", &mut shell(&address), &script, &address)?;
+    let theirs = record(
+        &DIALECT,
+        &transport.name("apache"),
+        &mut shell(&address),
+        &script,
+        &address,
+    )?;
     drop(apache);
     let address = ensemble.client(0).to_string();
-    let ours = record(&DIALECT, "ours", &mut shell(&address), &script, &address)?;
+    let ours = record(
+        &DIALECT,
+        &transport.name("ours"),
+        &mut shell(&address),
+        &script,
+        &address,
+    )?;
     compare(&DIALECT, &theirs, &ours, DIFFERENCES, report);
     Ok(())
 }
@@ -125,8 +143,9 @@ fn with_prefixes(line: &str) -> String {
 }
 
 /// Runs `load_gen`, which loops forever, for a few rounds. Fails if it logs an error.
-fn load(tools: &Path, ensemble: &Ensemble) -> Result<()> {
-    let mut child = program(tools.join("load_gen"))
+fn load(tools: &Path, transport: Transport, ensemble: &Ensemble) -> Result<()> {
+    let mut child = transport
+        .program(tools.join("load_gen"))
         .arg(ensemble.connect_string())
         .args(["/load", LOAD_NODES])
         .stdout(Stdio::null())

@@ -1,6 +1,7 @@
 //! Runs each of Curator's recipes, both without faults and while a server is killed.
 
 use super::super::report::Report;
+use super::super::transport::Transport;
 use super::super::{CONFIG_LINES, checks, install};
 use crate::ensemble::Ensemble;
 use crate::process::{output, program, root, target};
@@ -8,21 +9,22 @@ use anyhow::Result;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-pub(in super::super) fn run(report: &mut Report) -> Result<()> {
+pub(in super::super) fn run(transport: Transport, report: &mut Report) -> Result<()> {
     let Some(jars) = report.or_skip(install::curator()) else {
         return Ok(());
     };
     let args = java("Main", &jars)?;
     let java = || {
-        let mut command = program(&args[0]);
+        let mut command = transport.java();
         command.args(&args[1..]);
         command
     };
-    let mut ensemble = Ensemble::start("curator", 3, CONFIG_LINES)?;
+    let mut ensemble = transport.start("curator", 3, CONFIG_LINES)?;
     let servers = ensemble.connect_string();
     checks::run(java().arg(servers), Some(&mut ensemble), report)?;
     // Given one server, Curator must discover the others from the config.
-    let mut tracked = Ensemble::prepare("curator-tracked", 3, CONFIG_LINES)?;
+    let name = transport.name("curator-tracked");
+    let mut tracked = Ensemble::prepare(&name, 3, &transport.config(CONFIG_LINES))?;
     tracked.add_client_addresses()?;
     tracked.start_all()?;
     let (one, all) = (tracked.client(0).to_string(), tracked.connect_string());

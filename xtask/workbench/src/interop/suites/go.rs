@@ -2,14 +2,14 @@
 //! `zkServer.sh`, which `stand_in` shims to start Vivarium.
 
 use super::super::report::Report;
+use super::super::transport::Transport;
 use super::super::{Against, CONFIG_LINES, checks, install, stand_in};
 use crate::apache;
-use crate::ensemble::Ensemble;
 use crate::process::{output, program, root};
 use anyhow::Result;
 use std::fs;
 
-pub(in super::super) fn run(report: &mut Report) -> Result<()> {
+pub(in super::super) fn run(transport: Transport, report: &mut Report) -> Result<()> {
     let Some(folder) = report.or_skip(install::go()) else {
         return Ok(());
     };
@@ -22,8 +22,8 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
             .current_dir(&folder)
             .args(["build", "-o", "checks", "."]),
     )?;
-    let mut ensemble = Ensemble::start("go", 3, CONFIG_LINES)?;
-    let mut command = program(folder.join("checks"));
+    let mut ensemble = transport.start("go", 3, CONFIG_LINES)?;
+    let mut command = transport.program(folder.join("checks"));
     command.arg(ensemble.connect_string());
     checks::run(&mut command, Some(&mut ensemble), report)?;
     if report.is_success() {

@@ -6,9 +6,8 @@ mod own_shell;
 use super::super::Against;
 use super::super::report::Report;
 use super::super::transcript::{Dialect, Difference, Line, compare, parse, record};
+use super::super::transport::Transport;
 use crate::apache::{self, Settings};
-use crate::ensemble::Ensemble;
-use crate::process::program;
 use anyhow::Result;
 use std::process::Command;
 
@@ -38,12 +37,16 @@ const DIALECT: Dialect = Dialect {
     normalise,
 };
 
-pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()> {
+pub(in super::super) fn run(
+    against: Against,
+    transport: Transport,
+    report: &mut Report,
+) -> Result<()> {
     let Some(jars) = report.or_skip(apache::jars()) else {
         return Ok(());
     };
     let shell = |server: &str| -> Command {
-        let mut command = program("java");
+        let mut command = transport.java();
         command.args(["-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]);
         command.arg(apache::NO_LOGGING);
         let streams = ["file", "stdout", "stderr"];
@@ -55,17 +58,29 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
     };
     let script = parse(SCRIPT);
     let settings = Settings {
-        lines: CONFIG_LINES,
+        lines: &transport.config(CONFIG_LINES),
         properties: &[("zookeeper.extendedTypesEnabled", "true")],
     };
     let apache = apache::start("java-shell", 3, settings)?;
     let address = apache.clients()[0].to_string();
-    let theirs = record(&DIALECT, "apache", &mut shell(&address), &script, &address)?;
+    let theirs = record(
+        &DIALECT,
+        &transport.name("apache"),
+        &mut shell(&address),
+        &script,
+        &address,
+    )?;
     drop(apache);
     let lines = format!("{CONFIG_LINES}extendedTypesEnabled=true\n");
-    let ensemble = Ensemble::start("java-shell", 3, &lines)?;
+    let ensemble = transport.start("java-shell", 3, &lines)?;
     let address = ensemble.client(0).to_string();
-    let ours = record(&DIALECT, "ours", &mut shell(&address), &script, &address)?;
+    let ours = record(
+        &DIALECT,
+        &transport.name("ours"),
+        &mut shell(&address),
+        &script,
+        &address,
+    )?;
     let differences = match against {
         Against::Ours => DIFFERENCES,
         Against::Apache => &[],
@@ -75,7 +90,7 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
         ensemble.discard();
     }
     match against {
-        Against::Ours => own_shell::run(&shell, &lines, report),
+        Against::Ours => own_shell::run(&shell, transport, &lines, report),
         Against::Apache => Ok(()),
     }
 }

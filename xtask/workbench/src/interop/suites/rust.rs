@@ -4,9 +4,9 @@
 
 use super::super::Against;
 use super::super::report::Report;
+use super::super::transport::Transport;
 use super::super::{CONFIG_LINES, checks, install, stand_in};
-use crate::ensemble::Ensemble;
-use crate::process::{cargo, program, run as run_to_end, target};
+use crate::process::{cargo, run as run_to_end, target};
 use anyhow::Result;
 use std::path::PathBuf;
 
@@ -26,7 +26,11 @@ impl Crate {
     }
 }
 
-pub(in super::super) fn run(client: Crate, report: &mut Report) -> Result<()> {
+pub(in super::super) fn run(
+    client: Crate,
+    transport: Transport,
+    report: &mut Report,
+) -> Result<()> {
     let name = client.name();
     let project = install::rust()?;
     let mut command = cargo();
@@ -38,8 +42,8 @@ pub(in super::super) fn run(client: Crate, report: &mut Report) -> Result<()> {
         ));
         return Ok(());
     }
-    let mut ensemble = Ensemble::start(name, 3, CONFIG_LINES)?;
-    let mut command = program(built().join("debug").join(name));
+    let mut ensemble = transport.start(name, 3, CONFIG_LINES)?;
+    let mut command = transport.program(built().join("debug").join(name));
     command.arg(ensemble.connect_string());
     checks::run(&mut command, Some(&mut ensemble), report)?;
     if report.is_success() {

@@ -2,10 +2,11 @@
 //! with a JAAS file.
 
 use super::super::report::Report;
+use super::super::transport::Transport;
 use super::super::{CONFIG_LINES, checks, install};
 use crate::apache;
 use crate::ensemble::Ensemble;
-use crate::process::{program, root, target};
+use crate::process::{root, target};
 use anyhow::Result;
 use std::fs;
 use std::path::Path;
@@ -14,20 +15,20 @@ const USERS: &str = "bob:bobpw\nroot:rootpw\n";
 const SASL: &str = "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider\n\
                     superUser=root\n";
 
-pub(in super::super) fn run(report: &mut Report) -> Result<()> {
+pub(in super::super) fn run(transport: Transport, report: &mut Report) -> Result<()> {
     let folder = target().join("interop").join("sasl");
     fs::create_dir_all(&folder)?;
     let users = folder.join("users");
     fs::write(&users, USERS)?;
     let lines = format!("{CONFIG_LINES}{SASL}sasl.usersFile={}\n", users.display());
-    let optional = Ensemble::start("sasl", 3, &lines)?;
+    let optional = transport.start("sasl", 3, &lines)?;
     let required = format!("{lines}sessionRequireClientSASLAuth=true\n");
-    let required = Ensemble::start("sasl-demanded", 1, &required)?;
-    let disabled = Ensemble::start("sasl-without", 1, CONFIG_LINES)?;
+    let required = transport.start("sasl-demanded", 1, &required)?;
+    let disabled = transport.start("sasl-without", 1, CONFIG_LINES)?;
     match install::sasl() {
         Ok(python) => {
             let script = root().join("xtask/interop/sasl_checks.py");
-            let mut command = program(python);
+            let mut command = transport.program(python);
             command.arg(script);
             for servers in [&optional, &required, &disabled] {
                 command.arg(servers.connect_string());
@@ -39,7 +40,7 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
     match apache::jars() {
         Ok(jars) => {
             for servers in [&optional, &required] {
-                java(&jars, &folder, servers, report)?;
+                java(&jars, &folder, transport, servers, report)?;
             }
         }
         Err(error) => report.skipped(&format!("sasl: Apache's shell: {error:#}")),
@@ -53,7 +54,13 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
 }
 
 /// Checks zkCli with the right password and with a wrong one.
-fn java(jars: &Path, folder: &Path, servers: &Ensemble, report: &mut Report) -> Result<()> {
+fn java(
+    jars: &Path,
+    folder: &Path,
+    transport: Transport,
+    servers: &Ensemble,
+    report: &mut Report,
+) -> Result<()> {
     let shell = |password: &str, args: &[&str]| -> Result<String> {
         let login = folder.join(format!("client-{password}.conf"));
         let module = "org.apache.zookeeper.server.auth.DigestLoginModule";
@@ -62,7 +69,7 @@ fn java(jars: &Path, folder: &Path, servers: &Ensemble, report: &mut Report) -> 
             &login,
             format!("Client {{ {module} required {options}; }};\n"),
         )?;
-        let mut command = program("java");
+        let mut command = transport.java();
         command.arg(apache::NO_LOGGING);
         command.args(["-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]);
         // Apache's client disables DIGEST-MD5 in FIPS mode.

@@ -1,9 +1,10 @@
 //! Types one script into zkCli and into `vivarium shell`, each with a fresh server, and compares
 //! the output.
 
-use crate::ensemble::{Ensemble, binary};
+use crate::ensemble::binary;
 use crate::interop::report::Report;
 use crate::interop::transcript::{Dialect, Exchange, Line, parse, record};
+use crate::interop::transport::Transport;
 use anyhow::{Context, Result};
 use std::process::Command;
 
@@ -32,6 +33,7 @@ struct Kept {
 
 pub(super) fn run(
     zk_cli: &dyn Fn(&str) -> Command,
+    transport: Transport,
     config_lines: &str,
     report: &mut Report,
 ) -> Result<()> {
@@ -40,12 +42,16 @@ pub(super) fn run(
     let own_shell = |server: &str| {
         let mut command = Command::new(&binary);
         command.args(["shell", "-waitforconnection", "-server", server]);
+        if let Some(authority) = transport.authority() {
+            command.arg("--ca").arg(authority);
+        }
         command
     };
     let transcript = |side: &str, shell: &dyn Fn(&str) -> Command| -> Result<Vec<Exchange>> {
-        let server = Ensemble::start("own-shell", 1, config_lines)?;
+        let server = transport.start("own-shell", 1, config_lines)?;
         let address = server.client(0).to_string();
-        let exchanges = record(&DIALECT, side, &mut shell(&address), &script, &address)?;
+        let side = transport.name(side);
+        let exchanges = record(&DIALECT, &side, &mut shell(&address), &script, &address)?;
         server.discard();
         Ok(exchanges)
     };
@@ -56,6 +62,10 @@ pub(super) fn run(
     // The first exchange is the startup output.
     for ((theirs, ours), kept) in theirs.iter().zip(&ours).skip(1).zip(kept) {
         let what = format!("{}: {}", DIALECT.name, ours.typed);
+        if ours.has_stalled(theirs) {
+            report.failed(&format!("{what}: it stalled"));
+            continue;
+        }
         let (theirs, ours) = (&theirs.answer, &ours.answer);
         match kept {
             None if theirs == ours => report.ok(&what),
