@@ -22,7 +22,7 @@ pub(crate) fn adopt_latin_1_directories(settings: &mut Settings, file: &[u8]) ->
             continue;
         };
         let names = Names::of(value, as_apache_reads(file, place));
-        let used = names.choose(is_unicode(file));
+        let used = names.choose(is_unicode(file), key == "dataLogDir");
         for unused in names
             .all()
             .filter(|it| *it != used && has_apache_files(it, IN_USE))
@@ -94,7 +94,7 @@ impl Names {
 
     /// `is_unicode` tells whether the whole config file decodes. If not, 0.1.12 used the Latin-1
     /// name, which then has the newer data, or at least `myid`.
-    fn choose(&self, is_unicode: bool) -> &str {
+    fn choose(&self, is_unicode: bool, is_for_logs: bool) -> &str {
         let others = || self.others.iter().map(String::as_str);
         match (holds_data(&self.named), others().find(|it| holds_data(it))) {
             (false, Some(other)) => other,
@@ -107,7 +107,10 @@ impl Names {
                 let is_apaches =
                     |it: &&str| has_apache_files(it, IN_USE) || has_apache_files(it, RENAMED);
                 let found = read_by_apache.chain(self.all()).find(is_apaches);
+                // `import` needs Apache's log directory even if that has no log yet.
+                let has_no_log_yet = |it: &&str| is_for_logs && Path::new(it).join(IN_USE).is_dir();
                 found
+                    .or(self.all().find(has_no_log_yet))
                     .or(others().find(|_| !is_unicode))
                     .unwrap_or(&self.named)
             }
@@ -213,6 +216,8 @@ mod tests {
             }
         }
         assert_eq!(start(ASCII, "café", &["cafÃ©/version-2"]), "café");
+        let without_logs = start_with("dataLogDir", ASCII, "café", &["cafÃ©/version-2"]);
+        assert_eq!(without_logs.0, "cafÃ©");
         assert_eq!(start(LATIN_1, "café", &["cafÃ©", "café/APACHE"]), "café");
     }
 
