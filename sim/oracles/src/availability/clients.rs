@@ -35,6 +35,8 @@ pub enum Incident {
 #[derive(Clone, Default)]
 pub(super) struct ClientRecord {
     pub(super) is_trickling: bool,
+    /// Whether it sends more at once than a server reads ahead.
+    pub(super) uploads_bursts: bool,
     /// Until when it reads nothing from its socket, unless it is also frozen until then.
     pub(super) stalled_until: Option<Micros>,
     /// When it was last seen without its present connection.
@@ -113,6 +115,9 @@ impl Availability {
         if is_blocked {
             record.kept_session = None;
         }
+        // A server cannot answer a ping that waits in the socket behind writes (`docs/guarantees.md`).
+        let is_ping_unread =
+            record.uploads_bursts && state.timeout < 3 * self.slowness.write_time();
         for &(time, server, incident) in &state.incidents {
             let server = (&self.servers[server], settings.timing(server));
             if incident == Incident::RefusedForMemory {
@@ -122,6 +127,9 @@ impl Availability {
             } else if is_blocked {
                 Rule::LiveClientKept
                     .excused("because one record blocks a link for a third of the timeout");
+            } else if is_ping_unread && incident == Incident::ReadTimeout {
+                Rule::LiveClientKept
+                    .excused("because its ping is behind writes that take a third of its timeout");
             } else if server.0.owes_at(time) {
                 let what = match incident == Incident::ClosedByServer {
                     true => "was disconnected",

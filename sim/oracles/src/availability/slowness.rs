@@ -56,6 +56,11 @@ impl Slowness {
         self.burst_bytes.min(LoadKind::VALUE_BYTES as u64) * SECOND / rate.max(1)
     }
 
+    /// How long the first write of a burst can take: a sync may be running, and a manifest be due.
+    pub(super) fn write_time(self) -> Micros {
+        3 * self.sync + self.link_rate.map_or(0, |rate| self.record_time(rate))
+    }
+
     /// The longest that a learner's write can take. It goes to the leader and back, a proposal and
     /// its acknowledgement do the same behind a burst, and a sync may be running when it arrives.
     pub(super) fn commit_time(self) -> Micros {
