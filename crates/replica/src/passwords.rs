@@ -1,21 +1,10 @@
 //! The source of random session passwords.
 
 use crate::settings::Settings;
-use core::fmt;
 use rand_chacha::ChaCha12Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 use session::PASSWORD_BYTES;
 use zk_types::{SessionId, WallTime};
-
-/// Random bytes for [`Settings::password_key`]. `Debug` hides them.
-#[derive(Clone, Default)]
-pub struct PasswordKey(pub [u8; 32]);
-
-impl fmt::Debug for PasswordKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("PasswordKey(…)")
-    }
-}
 
 /// The passwords that one run of a server issues, in order. A recorder follows the same sequence.
 #[doc(hidden)]

@@ -6,8 +6,8 @@
 //! later requests of the same session wait behind it.
 
 use super::Replica;
+use super::awaited::Awaited;
 use super::digests::reliable_learners;
-use super::protocol::Awaited;
 use super::readiness::expect_version;
 use crate::leader::{Effect, Submission};
 use crate::notice::Notice;

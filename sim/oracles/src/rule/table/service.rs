@@ -334,7 +334,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "as Q1: every client that reads its replies at once";
         LiveClientKept Q4 Liveness "live client kept"
             "a client that pings, and reads the replies, keeps its connection and its session"
-            "as Q1; not while one record takes more than T/3 to cross a link, nor for T afterwards";
+            "as Q1; not while one record takes more than T/3 to cross a link, nor for T afterwards; not a timeout of a client whose ping is behind a burst of its own writes, if one write takes T/3";
         ClientAdmitted Q5 Liveness "client admitted"
             "a client resumes its session, or gets a new one, within T and 3 `syncLimit`"
             "as Q1; a new session only if a commit takes at most 2T/3";
