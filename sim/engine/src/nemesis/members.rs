@@ -217,8 +217,19 @@ pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Vio
                 .step(server, cx.env, |host, cx| host.suggest(leader, cx))?;
         }
         Fault::Reconfig { ref roles } => {
-            reconfigure(fault, cx, |leader, _| {
-                leader.with_known_hosts(&members_of(roles))
+            // A server that waits to be added gets no data at ports other than its own, so the
+            // operator adds it with those. Only the first server's ports ever change.
+            let first = &cx.ensemble.hosts[0];
+            let known = (first.replica()).and_then(|it| it.known_members().0.get(ServerId(1)));
+            let own = known.cloned().or_else(|| first.own_line());
+            let port = own.map(|it| it.addresses[0].quorum_port);
+            reconfigure(fault, cx, |leader, members| {
+                let next = leader.with_known_hosts(&members_of(roles));
+                let listed = next.get(ServerId(1)).map(|it| it.addresses[0].quorum_port);
+                match port.filter(|it| members.get(ServerId(1)).is_none() && Some(*it) != listed) {
+                    Some(port) => with_ports(next, port),
+                    None => next,
+                }
             })?;
         }
         Fault::RestateMembers => reconfigure(fault, cx, |_, members| members)?,
