@@ -117,8 +117,7 @@ impl Ensemble {
             has_plain_addresses && members.get(me).is_some() && peer(id).is_some_and(has_same_list)
         };
         let is_healed = !matches!(env.phase, Phase::Faults);
-        // A full backlog can drop more than one dial, even without a fault.
-        let has_redialled = env.queue.now() > env.settings.faults_end + 2 * DIAL_TIMEOUT;
+        let has_redialled = env.queue.now() > env.settings.faults_end + DIAL_TIMEOUT;
         if is_healed && has_redialled && waiting.unreachable.iter().any(agrees) {
             return Ok(Some("it can reach one of them"));
         }
