@@ -1,9 +1,9 @@
-//! The four-letter words that list connections, watches or ephemeral znodes. They run one at a
-//! time, in slices, within a budget per turn.
+//! The four-letter words that list connections, watches, ephemeral znodes or many quotas. They run
+//! one at a time, in slices, within a budget per turn.
 
 use crate::api::ConnId;
 use crate::work::{self, Meter};
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use core::fmt::Write;
 use watch::{Scan, WatchTable};
@@ -28,14 +28,6 @@ pub(crate) struct Listing {
     session: Option<SessionId>,
     watches: Scan<ConnId>,
     ephemerals: EphemeralCursor,
-    totals: WatchTotals,
-}
-
-#[derive(Clone, Default)]
-struct WatchTotals {
-    watchers: BTreeSet<ConnId>,
-    paths: usize,
-    watches: usize,
 }
 
 /// What a listing reads of the server.
@@ -48,8 +40,6 @@ pub(crate) struct Listed<'s> {
     pub(crate) answer: &'s dyn Fn(FourLetterWord) -> String,
     /// The text before and after the ephemeral znodes of `dump`.
     pub(crate) dump_frame: &'s dyn Fn() -> [String; 2],
-    /// The answer to `wchs`, from the numbers of watchers, paths and watches.
-    pub(crate) totals: &'s dyn Fn([usize; 3]) -> String,
 }
 
 /// A listing after one more slice.
@@ -82,7 +72,6 @@ impl Listings {
             session: None,
             watches: Scan::default(),
             ephemerals: EphemeralCursor::default(),
-            totals: WatchTotals::default(),
         };
         self.waiting.insert(conn, listing);
     }
@@ -130,16 +119,13 @@ impl Listing {
         let added = self.text.get(before..).unwrap_or("");
         let lines = added.lines().count() + self.end.lines().count();
         Slice::Last {
-            work: lines * work::LINE + (self.totals.watches * work::LINE).min(budget),
+            work: lines * work::LINE,
             text: self.text + &self.end,
         }
     }
 
     /// Returns whether the listing is complete.
-    #[expect(
-        clippy::wildcard_enum_match_arm,
-        reason = "the others have a line per connection"
-    )]
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the others are not sliced")]
     fn list(&mut self, server: &Listed<'_>, lines_max: usize) -> bool {
         match self.word {
             FourLetterWord::Dump if server.serves => {
@@ -149,7 +135,6 @@ impl Listing {
                 self.list_watches_by_session(server, lines_max);
             }
             FourLetterWord::Wchp if server.serves => self.list_watches_by_path(server, lines_max),
-            FourLetterWord::Wchs if server.serves => self.count_watches(server, lines_max),
             word => {
                 self.text = (server.answer)(word);
                 self.end.clear();
@@ -204,25 +189,12 @@ impl Listing {
             }
         }
     }
-
-    fn count_watches(&mut self, server: &Listed<'_>, watches_max: usize) {
-        let totals = &mut self.totals;
-        for (_, conns) in server.watches.scan_by_path(&mut self.watches, watches_max) {
-            totals.paths += 1;
-            totals.watches += conns.len();
-            totals.watchers.extend(conns);
-        }
-        if self.watches.is_over() {
-            self.text = (server.totals)([totals.watchers.len(), totals.paths, totals.watches]);
-        }
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use alloc::vec::Vec;
-    use std::format;
     use znode_tree::TreeConfig;
 
     #[test]
@@ -238,10 +210,9 @@ mod tests {
             session_of: &|_| Some(SessionId(7)),
             answer: &|word| word.name().into(),
             dump_frame: &Default::default,
-            totals: &|totals| format!("{totals:?}"),
         };
         let mut listings = Listings::new(work::LINE);
-        listings.begin(ConnId(1), FourLetterWord::Wchs);
+        listings.begin(ConnId(1), FourLetterWord::Wchp);
         listings.begin(ConnId(2), FourLetterWord::Wchc);
         listings.begin(ConnId(3), FourLetterWord::Cons);
         listings.on_closed(ConnId(2));
@@ -254,7 +225,7 @@ mod tests {
             assert!(turn > 1 || answers.is_empty() && listings.is_answering(ConnId(3)));
             listings.begin_turn();
         }
-        assert_eq!(answers, ["[1, 3, 3]", "cons"]);
+        assert_eq!(answers, ["/a\n\t0x7\n/b\n\t0x7\n/c\n\t0x7\n\n", "cons"]);
         assert!(listings.is_empty());
     }
 }

@@ -228,6 +228,11 @@ impl Report {
         metrics(self, server)
     }
 
+    /// The gauges with which [`Report::metrics`] begins. Their cost does not grow with the data.
+    pub fn brief_metrics(&self, server: &Server<'_>) -> Vec<Metric> {
+        table::brief_metrics(self, server)
+    }
+
     /// Histograms of durations, which Apache does not have.
     pub fn durations(server: &Server<'_>) -> Vec<Metric> {
         durations(server)

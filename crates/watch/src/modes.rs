@@ -67,9 +67,12 @@ impl Modes {
         Modes(self.0 & !other.0)
     }
 
+    pub(crate) fn in_data_table(self) -> bool {
+        self.intersects(Modes::DATA_TABLE)
+    }
+
     /// Number of tables with these watches, 0 to 2.
     pub(crate) fn tables(self) -> usize {
-        usize::from(self.intersects(Modes::DATA_TABLE))
-            + usize::from(self.intersects(Modes::CHILD_TABLE))
+        usize::from(self.in_data_table()) + usize::from(self.intersects(Modes::CHILD_TABLE))
     }
 }

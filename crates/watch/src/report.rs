@@ -6,7 +6,7 @@ use crate::table::WatchTable;
 use alloc::vec::Vec;
 
 /// Size of the data table, for `wchs`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DataWatches {
     /// Watchers.
     pub watchers: usize,
@@ -40,29 +40,13 @@ impl<W: Copy + Ord> WatchTable<W> {
             .map_or(0, |watched| watched.ids.len())
     }
 
-    /// Size of the data table.
+    /// Size of the data table. Takes constant time.
     pub fn data_watches(&self) -> DataWatches {
-        let (mut watchers, mut pairs) = (0, 0);
-        for (&watcher, watched) in &self.by_watcher {
-            let own = watched
-                .ids
-                .iter()
-                .filter(|&&id| self.watches_data(id, watcher))
-                .count();
-            watchers += usize::from(own > 0);
-            pairs += own;
-        }
-        let is_watched = |id: &PathId| self.paths.watchers(*id).has_any(Modes::DATA_TABLE);
-        DataWatches {
-            watchers,
-            paths: self.paths.ids().filter(is_watched).count(),
-            pairs,
-        }
+        self.data
     }
 
     pub(crate) fn watches_data(&self, id: PathId, watcher: W) -> bool {
-        let modes = self.paths.watchers(id).modes_of(watcher);
-        modes.intersects(Modes::DATA_TABLE)
+        self.paths.watchers(id).modes_of(watcher).in_data_table()
     }
 
     /// Watchers in the data table with their paths, in ascending order, for `wchc`.

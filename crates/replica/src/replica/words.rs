@@ -12,6 +12,9 @@ use alloc::string::String;
 use server_metrics::{dump_frame, lists_connections};
 use zk_proto::FourLetterWord;
 
+/// With more quotas, `mntr` is a long word, so that a crowd of monitors gets a budget per turn.
+const QUOTAS_AT_ONCE: usize = 100;
+
 impl Replica {
     /// Whether a connection waits for the answer to a four-letter word. Tools such as `nc` shut
     /// their sending half down after the word, so a shell should not report that as
@@ -29,7 +32,8 @@ impl Replica {
             let text = format!("{name} is not executed because it is not in the whitelist.\n");
             return self.send_answer(conn, text);
         }
-        if lists_connections(word) || word == FourLetterWord::Wchs {
+        let has_many_quotas = || self.state.tree().quotas().nth(QUOTAS_AT_ONCE).is_some();
+        if lists_connections(word) || word == FourLetterWord::Mntr && has_many_quotas() {
             self.listings.begin(conn, word);
             return self.continue_words();
         }
@@ -47,13 +51,13 @@ impl Replica {
                 tree: self.state.tree(),
                 watches: self.state.watches(),
                 session_of: &|conn| self.clients.session_of(conn),
-                answer: &|word| self.report.answer(word, &self.show(FourLetterWord::Cons)),
-                dump_frame: &|| dump_frame(&self.show(FourLetterWord::Dump)),
-                totals: &|totals| {
-                    let mut server = self.show(FourLetterWord::Srvr);
-                    server.watches.totals = totals;
-                    self.report.answer(FourLetterWord::Wchs, &server)
+                answer: &|word| {
+                    // A server that does not serve need not collect its watches or sessions.
+                    let is_mntr = word == FourLetterWord::Mntr;
+                    let shown = if is_mntr { word } else { FourLetterWord::Cons };
+                    self.report.answer(word, &self.show(shown))
                 },
+                dump_frame: &|| dump_frame(&self.show(FourLetterWord::Dump)),
             };
             let slice = listing.advance(&server, self.listings.meter().budget());
             if let Some(text) = self.listings.end_slice(conn, slice) {

@@ -137,10 +137,55 @@ fn long_answers_to_four_letter_words_are_complete() {
         paths.sort_unstable();
         assert_eq!(paths, expected);
     }
+}
+
+#[test]
+fn wchs_walks_no_watches_and_waits_for_no_listing() {
+    let (mut server, mut owner) = with_large_session();
+    for number in 0..ZNODES {
+        server.assert_ok(&mut owner, &exists(&format!("/q/{number}"), true));
+    }
+    let (listing, summary) = (server.connect_raw(), server.connect_raw());
+    assert_eq!(server.send(listing, b"wchp"), b"");
     assert_eq!(
-        answer(b"wchs"),
-        "1 connections watching 300 paths\nTotal watches:300\n"
+        server.send(summary, b"wchs"),
+        b"1 connections watching 300 paths\nTotal watches:300\n"
     );
+}
+
+#[test]
+fn a_probe_overtakes_a_crowd_of_monitors_with_many_quotas() {
+    let (mut server, mut client) = with_large_session();
+    for number in 0..ZNODES {
+        let quota = format!("/zookeeper/quota/n{number}");
+        for (path, data) in [
+            (format!("/n{number}"), ""),
+            (quota.clone(), ""),
+            (format!("{quota}/zookeeper_limits"), "count=5,bytes=-1"),
+            (format!("{quota}/zookeeper_stats"), ""),
+        ] {
+            server.assert_ok(&mut client, &create(&path, data.as_bytes(), 0));
+        }
+    }
+    let crowd: Vec<_> = (0..5).map(|_| server.connect_raw()).collect();
+    let answers: Vec<_> = crowd
+        .iter()
+        .map(|conn| server.send(*conn, b"mntr"))
+        .collect();
+    assert_eq!(server.four_letters("ruok"), "imok");
+    assert!(server.replica.is_answering_word(crowd[4]));
+    server.advance(Duration::ZERO);
+    for (conn, mut answer) in crowd.into_iter().zip(answers) {
+        answer.extend(server.send(conn, b""));
+        let text = String::from_utf8(answer).expect("it is text");
+        assert!(
+            text.contains("zk_n299_quota_count_limit_per_namespace\t5\n"),
+            "{text}"
+        );
+        assert!(
+            !text.contains("zk_non_mtls_remote_conn_count\t0\nzk_non_mtls_local_conn_count\t0")
+        );
+    }
 }
 
 #[test]

@@ -24,6 +24,18 @@ use alloc::vec::Vec;
 /// Many monitoring scripts read only the first 2,048 bytes. As in Apache, the ensemble's metrics
 /// are within them.
 pub(crate) fn metrics(report: &Report, server: &Server<'_>) -> Vec<Metric> {
+    let mut rows = brief_metrics(report, server);
+    rows.extend(ensemble::availability(&report.availability));
+    rows.extend(memory::memory(server));
+    rows.extend(gauges::quotas(server));
+    rows.extend(counters::counters(report, server));
+    rows.extend(timings::summaries(report, server));
+    rows.extend(pipeline::stages(report, server));
+    rows.retain(|row| server.may_list_root || !row.names_znodes());
+    rows
+}
+
+pub(crate) fn brief_metrics(report: &Report, server: &Server<'_>) -> Vec<Metric> {
     let mut rows = Vec::from(gauges::identity(server));
     if !server.is_standalone() {
         rows.push(ensemble::peer_state(server));
@@ -33,12 +45,5 @@ pub(crate) fn metrics(report: &Report, server: &Server<'_>) -> Vec<Metric> {
     if !server.is_standalone() {
         rows.extend(ensemble::gauges(report, server));
     }
-    rows.extend(ensemble::availability(&report.availability));
-    rows.extend(memory::memory(server));
-    rows.extend(gauges::quotas(server));
-    rows.extend(counters::counters(report, server));
-    rows.extend(timings::summaries(report, server));
-    rows.extend(pipeline::stages(report, server));
-    rows.retain(|row| server.may_list_root || !row.names_znodes());
     rows
 }
