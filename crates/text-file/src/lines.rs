@@ -4,6 +4,15 @@ use encoding_rs::{Decoder, UTF_8};
 use std::io::{self, BufRead};
 use std::mem;
 
+/// One line of a stream.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Line {
+    /// The line, without its end.
+    Whole(String),
+    /// The start of a line that exceeds the limit. The rest is skipped.
+    TooLong(String),
+}
+
 /// The lines of a stream, decoded as [`decode`](crate::decode) does, and without their line ends.
 ///
 /// It never waits for input beyond the current line, so the writer may wait for an answer to each.
@@ -13,19 +22,25 @@ pub struct Lines<R> {
     /// `None` once the input has ended.
     decoder: Option<Decoder>,
     decoded: std::vec::IntoIter<char>,
+    bytes_max: usize,
+    /// Whether a CR has ended the last line, and nothing was read since.
     follows_return: bool,
     has_line_feeds: bool,
+    /// Whether the rest of a line that was too long is still unread.
+    is_within_line: bool,
 }
 
 impl<R: BufRead> Lines<R> {
-    /// Reads nothing until the first line is asked for.
-    pub fn new(input: R) -> Lines<R> {
+    /// Reads nothing until the first line is asked for. A line may have `bytes_max` bytes in UTF-8.
+    pub fn new(input: R, bytes_max: usize) -> Lines<R> {
         Lines {
             input,
             decoder: Some(UTF_8.new_decoder()),
             decoded: Vec::new().into_iter(),
+            bytes_max,
             follows_return: false,
             has_line_feeds: false,
+            is_within_line: false,
         }
     }
 
@@ -33,20 +48,38 @@ impl<R: BufRead> Lines<R> {
     ///
     /// # Errors
     /// If the input cannot be read.
-    pub fn next_line(&mut self) -> io::Result<Option<String>> {
+    pub fn next_line(&mut self) -> io::Result<Option<Line>> {
+        while self.is_within_line {
+            self.read()?;
+        }
+        self.read()
+    }
+
+    /// Reads to the end of the line, or until the limit is exceeded.
+    fn read(&mut self) -> io::Result<Option<Line>> {
         let mut line = String::new();
+        self.is_within_line = false;
         while let Some(character) = self.next_char()? {
-            let follows_return = mem::replace(&mut self.follows_return, character == '\r');
+            let follows_return = mem::take(&mut self.follows_return);
             self.has_line_feeds |= character == '\n';
             match character {
                 // The CR has already ended the line.
-                '\n' if follows_return && line.is_empty() => {}
-                '\n' => return Ok(Some(without_return(line))),
-                '\r' if !self.has_line_feeds => return Ok(Some(line)),
+                '\n' if follows_return => {}
+                '\n' => return Ok(Some(Line::Whole(without_return(line)))),
+                '\r' if !self.has_line_feeds => {
+                    self.follows_return = true;
+                    return Ok(Some(Line::Whole(line)));
+                }
                 other => line.push(other),
             }
+            // A last CR may belong to the line end.
+            if line.len() - usize::from(character == '\r') > self.bytes_max {
+                self.is_within_line = true;
+                return Ok(Some(Line::TooLong(line)));
+            }
         }
-        Ok(Some(without_return(line)).filter(|line| !line.is_empty()))
+        let line = without_return(line);
+        Ok((!line.is_empty()).then_some(Line::Whole(line)))
     }
 
     fn next_char(&mut self) -> io::Result<Option<char>> {
@@ -87,11 +120,31 @@ mod tests {
 
     /// The lines of an input that arrives in pieces of this size.
     fn read(bytes: &[u8], piece: usize) -> Vec<String> {
-        let mut lines = Lines::new(BufReader::with_capacity(piece, bytes));
-        std::iter::from_fn(|| lines.next_line().unwrap()).collect()
+        read_within(bytes, piece, usize::MAX)
+    }
+
+    /// As `read`, with `too long` for a line of more than `bytes_max` bytes.
+    fn read_within(bytes: &[u8], piece: usize, bytes_max: usize) -> Vec<String> {
+        let mut lines = Lines::new(BufReader::with_capacity(piece, bytes), bytes_max);
+        let text = |line| match line {
+            Line::Whole(text) => text,
+            Line::TooLong(_) => "too long".to_owned(),
+        };
+        std::iter::from_fn(|| lines.next_line().unwrap())
+            .map(text)
+            .collect()
     }
 
     proptest! {
+        #[test]
+        fn a_limit_affects_only_the_lines_that_exceed_it(text in "[aaé\r\n]{0,60}", bytes_max in 0..6_usize) {
+            let mut expected = read(text.as_bytes(), 3);
+            for line in expected.iter_mut().filter(|line| line.len() > bytes_max) {
+                *line = "too long".to_owned();
+            }
+            prop_assert_eq!(read_within(text.as_bytes(), 3, bytes_max), expected);
+        }
+
         #[test]
         fn every_encoding_and_line_end_gives_the_same_lines(letters in any::<Vec<char>>(), piece in 1..9_usize) {
             let data: String = letters.into_iter().filter(|it| !"\r\n".contains(*it)).collect();
@@ -134,8 +187,10 @@ mod tests {
             }
         }
         for bytes in [&b"x\n"[..], b"x\r", b"\xff\xfex\0\n\0"] {
-            let mut lines = Lines::new(BufReader::new(bytes.chain(Silent)));
-            assert_eq!(lines.next_line().unwrap().as_deref(), Some("x"));
+            let mut lines = Lines::new(BufReader::new(bytes.chain(Silent)), 1);
+            assert_eq!(lines.next_line().unwrap(), Some(Line::Whole("x".into())));
         }
+        let mut lines = Lines::new(BufReader::new(b"xyz".chain(Silent)), 1);
+        assert_eq!(lines.next_line().unwrap(), Some(Line::TooLong("xy".into())));
     }
 }

@@ -34,6 +34,10 @@ use std::cell::RefCell;
 use std::io::{self, IsTerminal, Write};
 use std::process::{self, ExitCode};
 use std::rc::Rc;
+use std::sync::LazyLock;
+
+/// Whether standard output is a terminal. Asking takes a system call.
+static WRITES_TO_TERMINAL: LazyLock<bool> = LazyLock::new(|| io::stdout().is_terminal());
 
 /// Runs one command, or commands until the input ends. The `version` command prints `version`.
 pub fn run(arguments: &ShellArguments, version: &str) -> ExitCode {
@@ -168,7 +172,7 @@ impl Printer {
     /// Prints a reply. Returns the exit code if the command failed in part.
     fn reply(self, reply: &Reply) -> Option<u8> {
         match (&reply.bytes, &reply.answer) {
-            (Some(bytes), _) if self.style == Style::Text && !io::stdout().is_terminal() => {
+            (Some(bytes), _) if self.style == Style::Text && !*WRITES_TO_TERMINAL => {
                 write_out(bytes);
                 // Tools such as gunzip reject a line end after their data.
                 if self.has_many_commands && !bytes.ends_with(b"\n") {
@@ -208,7 +212,7 @@ impl Printer {
 
 /// Prints a result, which is escaped only for a terminal.
 fn out(text: &str) {
-    let escaped = io::stdout().is_terminal().then(|| printable_lines(text));
+    let escaped = WRITES_TO_TERMINAL.then(|| printable_lines(text));
     write_out(format!("{}\n", escaped.as_deref().unwrap_or(text)).as_bytes());
 }
 

@@ -9,7 +9,9 @@ use crate::zkcli::completion::Completion;
 use crate::zkcli::failure::Failure;
 use crate::zkcli::reply::Reply;
 use crate::zkcli::session::ShellSession;
-use crate::zkcli::{Printer, Style, deletion, history, out, run_local_command, words};
+use crate::zkcli::{
+    Printer, Style, WRITES_TO_TERMINAL, deletion, history, out, run_local_command, words,
+};
 use futures::StreamExt;
 use rustyline::error::ReadlineError;
 use rustyline::history::DefaultHistory;
@@ -20,7 +22,7 @@ use std::io::{self, IsTerminal};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use text_file::{Lines, check};
+use text_file::{Line, Lines, check};
 use vivarium_client::{KeeperState, WatchedEvent};
 
 /// Runs commands until the input ends. Returns the exit code of the last failure for commands from
@@ -34,8 +36,9 @@ pub(crate) fn run(session: &Rc<RefCell<ShellSession>>, printer: Printer, version
         history: Vec::new(),
         version: version.to_owned(),
         exit_code: 0,
+        reads_terminal: io::stdin().is_terminal(),
     };
-    if io::stdin().is_terminal() {
+    if shell.reads_terminal {
         shell.run_terminal()
     } else {
         shell.run_pipe()
@@ -50,6 +53,7 @@ struct Interactive {
     version: String,
     /// The exit code of the last failure.
     exit_code: u8,
+    reads_terminal: bool,
 }
 
 enum Next {
@@ -73,19 +77,29 @@ impl Interactive {
 
     fn run_script(&mut self) -> io::Result<()> {
         let style = self.printer.style;
-        let mut lines = Lines::new(io::stdin().lock());
+        // No longer line can be sent, even if its data is in base64.
+        let bytes_max = 2 * self.session.borrow().request_bytes_max();
+        let mut lines = Lines::new(io::stdin().lock(), bytes_max);
         for number in 1_u64.. {
-            let Some(line) = lines.next_line()? else {
-                break;
+            let (line, is_whole) = match lines.next_line()? {
+                Some(Line::Whole(line)) => (line, true),
+                Some(Line::TooLong(start)) => (start, false),
+                None => break,
             };
             // Joined files have a byte-order mark in the middle.
             let line = line.trim_start_matches('\u{feff}');
+            let skipped = |why| {
+                Err(Failure::Sentence(format!(
+                    "line {number} was skipped: {why}"
+                )))
+            };
             let next = match check(line) {
                 _ if line.trim_start().starts_with('#') => continue,
+                _ if !is_whole => skipped(format!(
+                    "it has more than {bytes_max} bytes, which is too large for a request"
+                )),
                 Ok(()) => self.run_line(line, &mut || pipe_sink(style)),
-                Err(cause) => Err(Failure::Sentence(format!(
-                    "line {number} was skipped: {cause}, and write binary data with `set -b`"
-                ))),
+                Err(cause) => skipped(format!("{cause}, and write binary data with `set -b`")),
             };
             match next {
                 Ok(Next::Continue) => {}
@@ -249,7 +263,7 @@ impl Interactive {
     /// At a terminal, fails at once if no server is available: the user can fix that and retry.
     fn run(&self, call: &Call) -> Result<Reply, Failure> {
         let session = self.session.borrow();
-        if io::stdin().is_terminal() {
+        if self.reads_terminal {
             session.wait_connected()?;
         }
         deletion::confirm(session.servers(), call)?;
@@ -311,7 +325,7 @@ impl Interactive {
 /// Keeps events out of the results that a script reads. JSON events are tagged, so they can share
 /// standard output.
 fn pipe_sink(style: Style) -> Sink {
-    if style == Style::Json || io::stdout().is_terminal() {
+    if style == Style::Json || *WRITES_TO_TERMINAL {
         Box::new(|text| out(&text))
     } else {
         Box::new(|text| err(&text))

@@ -61,6 +61,10 @@ impl ShellSession {
         &self.servers
     }
 
+    pub(crate) fn request_bytes_max(&self) -> usize {
+        self.settings.frame_bytes_max
+    }
+
     /// The state, for the prompt.
     pub(crate) fn state(&self) -> &'static str {
         let handles = self.handles.as_ref();

@@ -98,3 +98,18 @@ fn a_relative_path_never_leaves_the_chroot() {
     );
     assert!(zk.ok(&["listquota", "/apple"]).contains("count=5,"));
 }
+
+#[test]
+fn an_oversized_line_is_refused_with_its_number_and_a_comment_may_have_any_length() {
+    let zk = Fixture::new();
+    let (long, largest) = ("v".repeat(5 << 20), "QUFB".repeat(349_000));
+    let script = format!("create /a\n# {long}\ncreate /b {long} \nset -b /a {largest}\nls /\n");
+    let printed = output(&zk.server.address(), &[], script.as_bytes());
+    let error = String::from_utf8(printed.stderr).unwrap();
+    let refusal = "line 3 was skipped: it has more than 2097150 bytes";
+    assert!(error.contains(refusal), "{error}");
+    assert_eq!(error.matches("skipped").count(), 1, "{error}");
+    assert_eq!(printed.stdout, b"[a, zookeeper]\n");
+    assert_eq!(printed.status.code(), Some(1));
+    assert!(zk.ok(&["stat", "/a"]).contains("dataLength = 1047000"));
+}
