@@ -14,6 +14,8 @@ mod restore;
 mod shed;
 mod snapshot;
 mod super_user;
+#[cfg(test)]
+mod tests;
 
 use crate::http::{Body, Handler, Method, Port, Request, Response};
 use crate::server_handle::ServerHandle;
@@ -76,20 +78,8 @@ pub(crate) async fn serve(config: AdminPort, process: ProcessInfo, server: Serve
         idle: config.idle,
         tls: config.tls.clone(),
     };
-    let admin = Admin {
-        is_local: origin::is_loopback(config.host.as_deref()),
-        command_url: config.command_url.clone(),
-        snapshots: Snapshots::new(process.directory.clone(), config.sends_snapshots),
-        process,
-        restores: config.restores,
-        super_certificate: config.super_certificate,
-        restoring: Arc::default(),
-        large_responses: Arc::new(Semaphore::new(LARGE_RESPONSES_MAX)),
-        console: console::Writer::default(),
-        server,
-        log,
-    };
-    port.open(admin, log).await;
+    port.open(Admin::new(config, process, server, log), log)
+        .await;
 }
 
 struct Admin {
@@ -120,6 +110,13 @@ impl Handler for Admin {
 
     fn on_plaintext(&self) {
         self.server.counts().plaintext_admin_connections += 1;
+    }
+
+    fn is_probe(&self, request: &Request) -> bool {
+        let command = request.path.strip_prefix(&self.command_url);
+        let command = command.and_then(|it| it.strip_prefix('/'));
+        matches!(request.path.as_str(), "/livez" | "/readyz")
+            || command.is_some_and(commands::is_probe)
     }
 
     async fn answer(&self, request: &Request, body: &mut Body) -> Response {
@@ -153,6 +150,22 @@ impl Handler for Admin {
 }
 
 impl Admin {
+    fn new(config: AdminPort, process: ProcessInfo, server: ServerHandle, log: Log) -> Admin {
+        Admin {
+            is_local: origin::is_loopback(config.host.as_deref()),
+            command_url: config.command_url.clone(),
+            snapshots: Snapshots::new(process.directory.clone(), config.sends_snapshots),
+            process,
+            restores: config.restores,
+            super_certificate: config.super_certificate,
+            restoring: Arc::default(),
+            large_responses: Arc::new(Semaphore::new(LARGE_RESPONSES_MAX)),
+            console: console::Writer::default(),
+            server,
+            log,
+        }
+    }
+
     /// Links to the commands, in the format of Apache's page.
     fn index_page(&self) -> String {
         let mut names: Vec<&str> = commands::ALL.iter().map(|command| command.name).collect();

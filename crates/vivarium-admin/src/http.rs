@@ -10,7 +10,7 @@ mod request;
 mod response;
 mod service;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod write_timeout;
 
 pub(crate) use port::Port;
@@ -25,6 +25,12 @@ pub(crate) trait Handler: Send + Sync + 'static {
 
     /// Answers a request. It need not read the body.
     fn answer(&self, request: &Request, body: &mut Body) -> impl Future<Output = Response> + Send;
+
+    /// Whether a request is a health check, which is answered soon, and must not lose its
+    /// connection to a crowd meanwhile.
+    fn is_probe(&self, _: &Request) -> bool {
+        false
+    }
 
     /// A client uses plain text although the port accepts TLS.
     fn on_plaintext(&self) {}

@@ -2,6 +2,7 @@
 #![doc = include_str!("../README.md")]
 
 mod admin;
+mod background;
 mod http;
 mod metrics;
 mod server_handle;

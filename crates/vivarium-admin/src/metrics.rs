@@ -3,6 +3,7 @@
 mod certificates;
 mod process;
 
+use crate::background::in_background;
 use crate::http::{Body, Handler, Method, Port, Request, Response};
 use crate::server_handle::ServerHandle;
 pub(crate) use certificates::Certificates;
@@ -37,6 +38,7 @@ pub(crate) async fn serve(
     port.open(metrics, log).await;
 }
 
+#[derive(Clone)]
 struct Metrics {
     server: ServerHandle,
     certificates: Certificates,
@@ -53,26 +55,31 @@ impl Metrics {
             let takes_writes = replica.is_serving() && !replica.is_read_only();
             (metrics, durations, takes_writes)
         };
-        let (mut metrics, durations, takes_writes) = self.server.query_briefly(query).await?;
-        metrics.retain(|it| !(self.requires_client_tls && it.names_znodes()));
+        let (mut metrics, durations, takes_writes) = self.server.scrape(query).await?;
         let names = request.query.iter().filter(|(key, _)| key == "name[]");
-        let names: Vec<&str> = names.map(|(_, name)| name.as_str()).collect();
+        let names: Vec<String> = names.map(|(_, name)| name.clone()).collect();
         let format = Format::wanted(request.header("accept").unwrap_or_default());
-        let mut page = Page::new(format, &names);
-        let of_process = self.server.counts().metrics();
-        for metric in metrics.iter().chain(&of_process).chain(&durations) {
-            page.metric(metric);
-        }
-        page.gauge(
-            "vivarium_serving",
-            "1 while the server is serving reads and writes.",
-            f64::from(u8::from(takes_writes)),
-        );
-        self.certificates.describe(&mut page);
-        if self.with_process {
-            process::describe(&metrics, &mut page);
-        }
-        Ok(Response::new(200, format.media_type(), page.finish()))
+        let port = self.clone();
+        let page = in_background(move || {
+            metrics.retain(|it| !(port.requires_client_tls && it.names_znodes()));
+            let names: Vec<&str> = names.iter().map(String::as_str).collect();
+            let mut page = Page::new(format, &names);
+            let of_process = port.server.counts().metrics();
+            for metric in metrics.iter().chain(&of_process).chain(&durations) {
+                page.metric(metric);
+            }
+            page.gauge(
+                "vivarium_serving",
+                "1 while the server is serving reads and writes.",
+                f64::from(u8::from(takes_writes)),
+            );
+            port.certificates.describe(&mut page);
+            if port.with_process {
+                process::describe(&metrics, &mut page);
+            }
+            page.finish()
+        });
+        Ok(Response::new(200, format.media_type(), page.await))
     }
 }
 

@@ -3,7 +3,12 @@
 //! thread.
 
 mod counts;
+mod health;
 mod status;
+#[cfg(test)]
+pub(crate) mod tests;
+
+pub(crate) use health::Health;
 
 use crate::http::Response;
 use replica::io::RestoreError;
@@ -28,9 +33,14 @@ struct Inner {
     counts: std::sync::Mutex<ProcessCounts>,
     /// For queries that may take long.
     general: Queue,
-    /// For probes and metrics, which must not wait behind a long query, or the server would seem
-    /// dead.
+    /// For metrics, which walk every quota, and must not wait for the pause after a report.
+    scrapes: Queue,
+    /// For queries whose cost does not grow with the data.
+    brief: Queue,
+    /// For [`Health`] alone. A probe that waits makes the server seem dead.
     probes: Queue,
+    /// The latest answer to the probes, and when it was taken.
+    health: Mutex<Option<(Instant, Arc<Health>)>>,
     /// For the super user's commands.
     privileged: Queue,
 }
@@ -39,16 +49,25 @@ struct Inner {
 #[derive(Debug)]
 struct Queue {
     /// When the next query may start.
-    next_start: Mutex<Instant>,
+    next_start: Arc<Mutex<Instant>>,
     /// The pause after a query, as a multiple of the query's duration.
     pause_factor: u32,
+    pause_max: Duration,
 }
 
 impl Queue {
     fn new(pause_factor: u32) -> Queue {
         Queue {
-            next_start: Mutex::new(Instant::ZERO),
+            next_start: Arc::new(Mutex::new(Instant::ZERO)),
             pause_factor,
+            pause_max: Duration::MAX,
+        }
+    }
+
+    fn brief() -> Queue {
+        Queue {
+            pause_max: BRIEF_PAUSE_MAX,
+            ..Queue::new(BRIEF_PAUSE_FACTOR)
         }
     }
 }
@@ -70,7 +89,10 @@ impl ServerHandle {
             clock: Clock::start(),
             counts: std::sync::Mutex::default(),
             general: Queue::new(GENERAL_PAUSE_FACTOR),
-            probes: Queue::new(PROBE_PAUSE_FACTOR),
+            scrapes: Queue::new(SCRAPE_PAUSE_FACTOR),
+            brief: Queue::brief(),
+            probes: Queue::brief(),
+            health: Mutex::default(),
             privileged: Queue::new(PRIVILEGED_PAUSE_FACTOR),
         }))
     }
@@ -90,13 +112,21 @@ impl ServerHandle {
         self.query_in(|inner| &inner.general, query).await
     }
 
+    /// As [`ServerHandle::query`], for all the metrics.
+    pub(crate) async fn scrape<T: Send + 'static>(
+        &self,
+        query: impl FnOnce(&Replica) -> T + Send + 'static,
+    ) -> Result<T, Unavailable> {
+        self.query_in(|inner| &inner.scrapes, query).await
+    }
+
     /// As [`ServerHandle::query`], for a query of a few microseconds, which does not wait behind
     /// longer ones.
     pub(crate) async fn query_briefly<T: Send + 'static>(
         &self,
         query: impl FnOnce(&Replica) -> T + Send + 'static,
     ) -> Result<T, Unavailable> {
-        self.query_in(|inner| &inner.probes, query).await
+        self.query_in(|inner| &inner.brief, query).await
     }
 
     /// As [`ServerHandle::query`], for the super user, who may take a quarter of the thread's time.
@@ -112,10 +142,27 @@ impl ServerHandle {
         queue: fn(&Inner) -> &Queue,
         query: impl FnOnce(&Replica) -> T + Send + 'static,
     ) -> Result<T, Unavailable> {
-        let inner = Arc::clone(&self.0);
+        let (queue, clock) = (queue(&self.0), self.0.clock);
+        let inspector = self.0.inspector.get().ok_or(Unavailable::Starting)?;
+        // A request that is cancelled up to here leaves the queue, so the limit on connections
+        // bounds the queue's length.
+        let mut next_start = Arc::clone(&queue.next_start).lock_owned().await;
+        sleep(clock.until(*next_start)).await;
+        let (reply, receiver) = oneshot::channel();
+        inspector.inspect(move |replica| {
+            let began = clock.now();
+            let answer = query(replica);
+            // The asking task may have ended.
+            let _ = reply.send((answer, clock.now().since(began)));
+        });
+        let (pause_factor, pause_max) = (queue.pause_factor, queue.pause_max);
         // A separate task, so that the pause applies even if the request is cancelled.
-        let task = tokio::spawn(async move { inner.query(queue(&inner), query).await });
-        task.await.map_err(|_| Unavailable::TimedOut)?
+        let task = tokio::spawn(async move {
+            let (answer, took) = timeout(TIMEOUT, receiver).await.ok()?.ok()?;
+            *next_start = clock.now() + pause_max.min(took * pause_factor);
+            Some(answer)
+        });
+        task.await.ok().flatten().ok_or(Unavailable::TimedOut)
     }
 
     /// Proposes one batch of restore operations, and waits for its outcome.
@@ -142,33 +189,6 @@ impl ServerHandle {
     }
 }
 
-impl Inner {
-    async fn query<T: Send + 'static>(
-        &self,
-        queue: &Queue,
-        query: impl FnOnce(&Replica) -> T + Send + 'static,
-    ) -> Result<T, Unavailable> {
-        let clock = &self.clock;
-        let inspector = self.inspector.get().ok_or(Unavailable::Starting)?;
-        let mut next_start = queue.next_start.lock().await;
-        sleep(clock.until(*next_start)).await;
-        let (reply, receiver) = oneshot::channel();
-        let thread_clock = *clock;
-        inspector.inspect(move |replica| {
-            let began = thread_clock.now();
-            let answer = query(replica);
-            // The asking task may have ended.
-            let _ = reply.send((answer, thread_clock.now().since(began)));
-        });
-        let reply = timeout(TIMEOUT, receiver).await;
-        let (answer, took) = reply
-            .map_err(|_| Unavailable::TimedOut)?
-            .map_err(|_| Unavailable::TimedOut)?;
-        *next_start = clock.now() + took * queue.pause_factor;
-        Ok(answer)
-    }
-}
-
 impl Unavailable {
     pub(crate) fn message(self) -> &'static str {
         match self {
@@ -185,44 +205,12 @@ impl From<Unavailable> for Response {
 }
 
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// These factors limit general queries to 4% of the server thread's time, probes to 1%, and the
-/// super user to 25%.
-const GENERAL_PAUSE_FACTOR: u32 = 24;
-const PROBE_PAUSE_FACTOR: u32 = 99;
+/// These factors limit general queries to 3% of the server thread's time, scrapes to 1%, brief
+/// queries and probes to 0.5% each, and the super user to 25%.
+const GENERAL_PAUSE_FACTOR: u32 = 33;
+const SCRAPE_PAUSE_FACTOR: u32 = 99;
+const BRIEF_PAUSE_FACTOR: u32 = 199;
 const PRIVILEGED_PAUSE_FACTOR: u32 = 3;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use shell_core::ServerSettings;
-    use vivarium_server::Hosted;
-    use wal_fs::{DataDirectories, WhenMissing};
-    use zk_types::ServerId;
-
-    #[tokio::test]
-    async fn neither_a_probe_nor_the_super_user_waits_behind_a_long_view() {
-        let home = tempfile::tempdir().unwrap();
-        let directories = DataDirectories::open(home.path(), home.path(), WhenMissing::Create);
-        let mut settings =
-            ServerSettings::new(replica::Config::new(ServerId(1)), directories.unwrap());
-        settings.client_address = ([127, 0, 0, 1], 0).into();
-        let hosted = Hosted::start(settings).unwrap();
-        let server = ServerHandle::new();
-        server.started(hosted.inspector());
-        let long = |_: &Replica| {
-            let clock = Clock::start();
-            while clock.now().since(Instant::ZERO) < Duration::from_millis(300) {
-                std::hint::spin_loop();
-            }
-        };
-        // The next general query has to wait for seven seconds after this one.
-        server.query(long).await.unwrap();
-        let probe = timeout(TIMEOUT, server.query_briefly(|_| ()));
-        assert_eq!(probe.await, Ok(Ok(())));
-        // The super user's next query waits for less than a second.
-        server.query_privileged(long).await.unwrap();
-        let next = timeout(TIMEOUT, server.query_privileged(|_| ()));
-        assert_eq!(next.await, Ok(Ok(())));
-        hosted.stop().await.unwrap();
-    }
-}
+/// The pause after half a millisecond. A brief query takes longer only if the thread was
+/// descheduled, and a busy machine must not multiply that delay.
+const BRIEF_PAUSE_MAX: Duration = Duration::from_millis(100);

@@ -7,14 +7,15 @@ use super::json::{Fields, Json, field};
 use super::operation::Operation;
 use super::super_user::{self, Refusal};
 use super::{Admin, answer, json_error, monitor, restore, shed, snapshot};
+use crate::background::in_background;
 use crate::http::{Body, Method, Request, Response};
-use crate::server_handle::Unavailable;
+use crate::server_handle::{Health, Unavailable};
 use replica::{ClientConnection, Command as ServerCommand, Reading, Replica};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use zab_core::{LearnerState, LearnerSummary, Phase, Role};
-use zk_types::{PeerRole, SessionId};
+use zk_types::{Membership, PeerRole, ServerId, SessionId};
 
 pub(super) struct Command {
     pub(super) name: &'static str,
@@ -58,11 +59,20 @@ pub(super) const ALL: [Command; 29] = [
     named("zabstate", &[]),
 ];
 
+fn find(name: &str) -> Option<&'static Command> {
+    ALL.iter()
+        .find(|known| known.name == name || known.aliases.contains(&name))
+}
+
+/// Whether a command is answered from [`Health`] alone.
+pub(super) fn is_probe(name: &str) -> bool {
+    let probes = ["is_read_only", "leader", "ruok", "server_stats", "zabstate"];
+    find(name).is_some_and(|command| probes.contains(&command.name))
+}
+
 /// Answers a command under any of its names.
 pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut Body) -> Response {
-    let mut commands = ALL.iter();
-    let command = commands.find(|known| known.name == name || known.aliases.contains(&name));
-    let Some(command) = command else {
+    let Some(command) = find(name) else {
         return json_error(200, name, &format!("Unknown command: {name}"));
     };
     let name = command.name;
@@ -71,14 +81,6 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
         name,
         request,
     };
-    // These responses grow with the number of clients, so only a few may be in memory at once.
-    let permit = match name {
-        "connections" | "dump" | "stats" | "watches" | "watches_by_path" => {
-            let permit = Arc::clone(&admin.large_responses).acquire_owned();
-            permit.await.ok()
-        }
-        _ => None,
-    };
     let fields = match name {
         "configuration" => {
             let (port, backlog) = (admin.process.plain_port(), admin.process.backlog);
@@ -86,15 +88,20 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
             call.query(query).await
         }
         "connection_stat_reset" => call.execute(ServerCommand::ResetConnections).await,
-        "connections" => call
-            .query(Replica::client_connections)
-            .await
-            .map(|all| by_encryption(&all, connection)),
+        "connections" => {
+            let query = call.query_at_length(Replica::client_connections);
+            return call
+                .report(query, |all| by_encryption(&all, connection))
+                .await;
+        }
         "dirs" => call
             .query(Replica::disk_bytes)
             .await
             .map(|(log, data)| vec![field("datadir_size", data), field("logdir_size", log)]),
-        "dump" => call.query_paths(dump).await,
+        "dump" => {
+            let query = call.query_at_length(call.with_paths(dump).await);
+            return call.report(query, |fields| fields).await;
+        }
         "environment" => call.environment().await,
         "get_trace_mask" => call.trace_mask().await,
         "hash" => call.query(Replica::digests).await.map(|digests| {
@@ -115,9 +122,9 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
             .await
             .map(|()| vec![field("initial_configuration", admin.process.file.as_str())]),
         "is_read_only" => call
-            .query(Replica::is_read_only)
+            .health()
             .await
-            .map(|read_only| vec![field("read_only", read_only)]),
+            .map(|it| vec![field("read_only", it.is_read_only)]),
         "last_snapshot" => call.query(Replica::newest_snapshot).await.map(|newest| {
             let zxid = newest.map_or(0, |newest| newest.zxid.0);
             let written = newest.and_then(|newest| admin.snapshots.written_at(newest));
@@ -127,17 +134,8 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
             ]
         }),
         "leader" => call.leader().await,
-        "monitor" => call
-            .query_paths(|replica, is_shown| {
-                // A namespace is a child of the root.
-                let (mut metrics, may_list) =
-                    (replica.unfiltered_metrics(), is_shown("/namespace"));
-                metrics.retain(|it| may_list || !it.names_znodes());
-                metrics
-            })
-            .await
-            .map(|metrics| monitor::fields(&[metrics, admin.server.counts().metrics()].concat())),
-        "observer_connection_stat_reset" | "ruok" => call.query(|_| Fields::new()).await,
+        "monitor" => return call.monitor().await.unwrap_or_else(|refusal| refusal),
+        "observer_connection_stat_reset" => call.query(|_| Fields::new()).await,
         "observers" => call.query(observers).await,
         "restore" => match call.authorize("restore").await {
             Ok(operation) if request.method == Method::Post => {
@@ -146,6 +144,7 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
             Ok(_) => Err(json_error(405, name, "restore requires POST")),
             Err(refusal) => Err(refusal),
         },
+        "ruok" => call.health().await.map(|_| Fields::new()),
         "server_stats" => call.server_stats().await,
         "set_trace_mask" => call.set_trace_mask().await,
         "shed_connections" => match call.authorize(name).await {
@@ -166,7 +165,13 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
             Err(refusal) => Err(refusal),
         },
         "stat_reset" => call.execute(ServerCommand::ResetCounts).await,
-        "stats" => call.stats().await,
+        "stats" => {
+            let fields = |(mut fields, all): (Fields, Vec<ClientConnection>)| {
+                fields.extend(by_encryption(&all, connection_summary));
+                fields
+            };
+            return call.report(call.stats(), fields).await;
+        }
         "system_properties" => {
             let properties = admin.process.properties.iter();
             Ok(properties
@@ -176,8 +181,14 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
         "voting_view" => {
             let host = admin.process.client_host.clone();
             let voters = move |replica: &Replica| {
-                let own = client_address(replica, host.as_deref());
-                addresses::voters(replica.members(), replica.config().me, &own)
+                let (members, config) = (replica.members(), replica.config());
+                let own = client_address(
+                    members,
+                    config.me,
+                    host.as_deref(),
+                    config.facts.client_port,
+                );
+                addresses::voters(members, config.me, &own)
             };
             let voters = call.query(voters).await;
             voters.map(|voters| vec![field("current_config", voters)])
@@ -190,50 +201,55 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
                 field("num_total_watches", all),
             ]
         }),
-        "watches" => call
-            .query_paths(|replica, is_shown| {
+        "watches" => {
+            let query = call.with_paths(|replica, is_shown| {
                 let mut watches = replica.watches_by_session();
                 for (_, paths) in &mut watches {
                     paths.retain(|path| is_shown(path));
                 }
                 watches
-            })
-            .await
-            .map(|watches| {
+            });
+            let fields = |watches: Vec<(SessionId, Vec<String>)>| {
                 let paths = |(session, paths): (SessionId, Vec<String>)| {
                     field(&session.0.to_string(), Json::from_iter(paths))
                 };
                 let watches: Fields = watches.into_iter().map(paths).collect();
                 vec![field("session_id_to_watched_paths", watches)]
-            }),
-        "watches_by_path" => call
-            .query_paths(|replica, is_shown| {
+            };
+            return call.report(call.query_at_length(query.await), fields).await;
+        }
+        "watches_by_path" => {
+            let query = call.with_paths(|replica, is_shown| {
                 let mut watches = replica.watches_by_path();
                 watches.retain(|(path, _)| is_shown(path));
                 watches
-            })
-            .await
-            .map(|watches| {
+            });
+            let fields = |watches: Vec<(String, Vec<SessionId>)>| {
                 let sessions =
                     |(path, sessions): (String, Vec<SessionId>)| field(&path, ids(&sessions));
                 let watches: Fields = watches.into_iter().map(sessions).collect();
                 vec![field("path_to_session_ids", watches)]
-            }),
-        "zabstate" => {
-            let host = admin.process.client_host.clone();
-            let state = move |replica: &Replica| zab_state(replica, host.as_deref());
-            call.query_in_any_state(state).await
+            };
+            return call.report(call.query_at_length(query.await), fields).await;
         }
+        "zabstate" => match admin.server.health().await {
+            Ok(health) => Ok(zab_state(&health, admin.process.client_host.as_deref())),
+            Err(why) => Err(json_error(503, name, why.message())),
+        },
         _ => unreachable!("every command has an arm above"),
     };
-    match fields {
-        Ok(mut fields) => {
-            fields.push(field("command", name));
-            fields.push(field("error", Json::Null));
-            answer(200, fields).holding(permit)
-        }
-        Err(refusal) => refusal,
-    }
+    fields.map_or_else(|refusal| refusal, |fields| success(name, fields))
+}
+
+fn success(name: &str, mut fields: Fields) -> Response {
+    fields.push(field("command", name));
+    fields.push(field("error", Json::Null));
+    answer(200, fields)
+}
+
+/// Runs `query` only if the replica is serving clients.
+fn if_serving<T>(query: impl FnOnce(&Replica) -> T) -> impl FnOnce(&Replica) -> Option<T> {
+    move |replica| replica.is_serving().then(|| query(replica))
 }
 
 /// One request for a command.
@@ -247,13 +263,59 @@ struct Call<'c> {
 type CommandResult<T> = Result<T, Response>;
 
 impl Call<'_> {
-    /// Queries the replica; fails unless it is serving clients.
+    /// Runs a brief query; fails unless the replica is serving clients.
     async fn query<T: Send + 'static>(
         &self,
         query: impl FnOnce(&Replica) -> T + Send + 'static,
     ) -> CommandResult<T> {
-        let query = move |replica: &Replica| replica.is_serving().then(|| query(replica));
-        match self.admin.server.query(query).await {
+        self.served(self.admin.server.query_briefly(if_serving(query)).await)
+    }
+
+    /// Like [`Call::query`], for a query that grows with the clients or the data.
+    async fn query_at_length<T: Send + 'static>(
+        &self,
+        query: impl FnOnce(&Replica) -> T + Send + 'static,
+    ) -> CommandResult<T> {
+        self.served(self.admin.server.query(if_serving(query)).await)
+    }
+
+    /// Fails unless the replica is serving clients.
+    async fn health(&self) -> CommandResult<Arc<Health>> {
+        let health = self.admin.server.health().await;
+        self.served(health.map(|health| health.is_serving.then_some(health)))
+    }
+
+    /// Answers with the `fields` of what `query` finds. Such a response grows with the number of
+    /// clients, so only a few may be in memory at once.
+    async fn report<T: Send + 'static>(
+        &self,
+        query: impl Future<Output = CommandResult<T>>,
+        fields: fn(T) -> Fields,
+    ) -> Response {
+        let permit = Arc::clone(&self.admin.large_responses).acquire_owned();
+        let (permit, name) = (permit.await.ok(), self.name);
+        match query.await {
+            Ok(found) => in_background(move || success(name, fields(found)).holding(permit)).await,
+            Err(refusal) => refusal,
+        }
+    }
+
+    async fn monitor(&self) -> CommandResult<Response> {
+        let query = self.with_paths(|replica, is_shown| {
+            // A namespace is a child of the root.
+            let (mut metrics, may_list) = (replica.unfiltered_metrics(), is_shown("/namespace"));
+            metrics.retain(|it| may_list || !it.names_znodes());
+            metrics
+        });
+        let (server, name) = (&self.admin.server, self.name);
+        let mut metrics = self.served(server.scrape(if_serving(query.await)).await)?;
+        metrics.extend(server.counts().metrics());
+        Ok(in_background(move || success(name, monitor::fields(&metrics))).await)
+    }
+
+    /// `found` is `None` if the replica is not serving clients.
+    fn served<T>(&self, found: Result<Option<T>, Unavailable>) -> CommandResult<T> {
+        match found {
             Ok(Some(found)) => Ok(found),
             Ok(None) | Err(Unavailable::Starting) => {
                 // Apache responds with 200. Commands that transfer a file use 503, so that no
@@ -268,16 +330,16 @@ impl Call<'_> {
         }
     }
 
-    /// Like [`Call::query`], with a filter for the paths that the user may see.
-    async fn query_paths<T: Send + 'static>(
+    /// Gives a query a filter for the paths that the user may see.
+    async fn with_paths<T: Send + 'static>(
         &self,
         query: fn(&Replica, PathFilter<'_>) -> T,
-    ) -> CommandResult<T> {
+    ) -> impl FnOnce(&Replica) -> T + Send + use<T> {
         let certificate = self.admin.super_certificate.as_ref();
         let has_certificate = super_user::has_certificate(self.request, certificate).await;
         let header = self.request.header("authorization").map(str::to_owned);
         let requires_tls = self.admin.process.requires_client_tls;
-        self.query(move |replica| {
+        move |replica: &Replica| {
             let is_super = has_certificate
                 || super_user::check(header.as_deref(), &replica.config().auth).is_ok();
             let viewer = if is_super {
@@ -288,16 +350,15 @@ impl Call<'_> {
             query(replica, &|path| {
                 viewer.may_name(replica, requires_tls, path)
             })
-        })
-        .await
+        }
     }
 
-    /// Queries the replica even if it is not serving clients.
+    /// Runs a brief query even if the replica is not serving clients.
     async fn query_in_any_state<T: Send + 'static>(
         &self,
         query: impl FnOnce(&Replica) -> T + Send + 'static,
     ) -> CommandResult<T> {
-        let found = self.admin.server.query(query).await;
+        let found = self.admin.server.query_briefly(query).await;
         found.map_err(|why| json_error(503, self.name, why.message()))
     }
 
@@ -356,44 +417,41 @@ impl Call<'_> {
     }
 
     async fn leader(&self) -> CommandResult<Fields> {
-        let leader = self.query(|replica| {
-            let me = replica.config().me;
-            let leader = match replica.role() {
-                Role::Leading { .. } | Role::LeadingPrepare { .. } => me,
-                Role::Following { leader, .. } | Role::FollowingPrepare { leader } => leader,
-                Role::Looking => return None,
-            };
-            let member = replica.members().get(leader)?;
-            let host = member.addresses.first().map(|address| address.host.clone());
-            Some((leader, leader == me, host.unwrap_or_default()))
-        });
-        let Some((leader, is_leader, host)) = leader.await? else {
+        let health = self.health().await?;
+        let me = health.zab.me;
+        let leader = match health.role {
+            Role::Leading { .. } | Role::LeadingPrepare { .. } => Some(me),
+            Role::Following { leader, .. } | Role::FollowingPrepare { leader } => Some(leader),
+            Role::Looking => None,
+        };
+        let Some((leader, member)) = leader.and_then(|id| Some((id, health.members.get(id)?)))
+        else {
             return Err(json_error(200, self.name, "server is not initialized"));
         };
+        let host = member.addresses.first().map(|address| address.host.clone());
         Ok(vec![
-            field("is_leader", is_leader),
+            field("is_leader", leader == me),
             field("leader_id", leader.0),
-            field("leader_ip", resolve_host(host).await),
+            field("leader_ip", resolve_host(host.unwrap_or_default()).await),
         ])
     }
 
     async fn server_stats(&self) -> CommandResult<Fields> {
-        let figures = self.query(|replica| {
-            let (metrics, durations) = (replica.metrics(), replica.durations());
-            (metrics, durations, replica.disk_bytes())
-        });
-        let (metrics, durations, (log_bytes, data_bytes)) = figures.await?;
-        let slow_syncs = monitor::slow_syncs(&durations);
+        let health = self.health().await?;
+        let (log_bytes, data_bytes) = health.disk_bytes;
+        let slow_syncs = monitor::slow_syncs(&health.durations);
         Ok(monitor::server_stats(
-            &metrics, slow_syncs, log_bytes, data_bytes,
+            &health.gauges,
+            slow_syncs,
+            log_bytes,
+            data_bytes,
         ))
     }
 
-    async fn stats(&self) -> CommandResult<Fields> {
-        let mut fields = self.server_stats().await?;
-        let connections = self.query(Replica::client_connections).await?;
-        fields.extend(by_encryption(&connections, connection_summary));
-        Ok(fields)
+    async fn stats(&self) -> CommandResult<(Fields, Vec<ClientConnection>)> {
+        // The long wait comes first, so that both parts are of the same time.
+        let connections = self.query_at_length(Replica::client_connections).await?;
+        Ok((self.server_stats().await?, connections))
     }
 }
 
@@ -469,9 +527,9 @@ fn observers(replica: &Replica) -> Fields {
 }
 
 /// The `zabstate` response. `host` is the client port's host, or `None` for all addresses.
-fn zab_state(replica: &Replica, host: Option<&str>) -> Fields {
-    let summary = replica.summary();
-    let Some(own) = replica.members().get(summary.me) else {
+fn zab_state(health: &Health, host: Option<&str>) -> Fields {
+    let (summary, members) = (&health.zab, &health.members);
+    let Some(own) = members.get(summary.me) else {
         return vec![field("voting", false), field("zabstate", "")];
     };
     let leads = matches!(
@@ -484,13 +542,16 @@ fn zab_state(replica: &Replica, host: Option<&str>) -> Fields {
         Phase::Synchronisation => "synchronization",
         Phase::Broadcast => "broadcast",
     };
-    let last = replica.applied();
+    let last = health.applied;
     vec![
         field("myid", summary.me.0),
         field("is_leader", leads),
         field("quorum_address", address_fields(own, Port::Quorum)),
         field("election_address", address_fields(own, Port::Election)),
-        field("client_address", client_address(replica, host)),
+        field(
+            "client_address",
+            client_address(members, summary.me, host, health.client_port),
+        ),
         field("voting", own.role != PeerRole::Observer),
         field("last_zxid", last.to_string()),
         field("zab_epoch", last.epoch().0),
@@ -500,14 +561,12 @@ fn zab_state(replica: &Replica, host: Option<&str>) -> Fields {
 }
 
 /// The address and client port: from the `server.N` line of this server, or else `host` and
-/// `clientPort`.
-fn client_address(replica: &Replica, host: Option<&str>) -> String {
-    let config = replica.config();
-    let own = replica.members().get(config.me);
-    match own.and_then(|own| own.client.as_ref()) {
+/// `port`.
+fn client_address(members: &Membership, me: ServerId, host: Option<&str>, port: i32) -> String {
+    match members.get(me).and_then(|own| own.client.as_ref()) {
         Some(client) => address(&client.host, client.port),
         None => {
-            let port = u16::try_from(config.facts.client_port).unwrap_or_default();
+            let port = u16::try_from(port).unwrap_or_default();
             address(host.unwrap_or("0.0.0.0"), port)
         }
     }

@@ -66,9 +66,10 @@ pub(super) fn server_stats(
     log_bytes: u64,
     data_bytes: u64,
 ) -> Fields {
+    let known = fields(metrics);
     let find = |name: &str| {
-        let known = fields(metrics).into_iter().find(|(known, _)| known == name);
-        known.map_or(Json::Null, |(_, value)| value)
+        let found = known.iter().find(|(known, _)| known == name);
+        found.map_or(Json::Null, |(_, value)| value.clone())
     };
     let sizes = |last: &str, min: &str, max: &str| {
         vec![

@@ -5,8 +5,8 @@ use crate::server_handle::{ServerHandle, Unavailable};
 
 /// The liveness probe. A server that is loading its data or electing a leader is alive.
 pub(super) async fn live(server: &ServerHandle) -> Response {
-    match server.query_briefly(|_| ()).await {
-        Ok(()) | Err(Unavailable::Starting) => Response::text(200, "ok"),
+    match server.health().await {
+        Ok(_) | Err(Unavailable::Starting) => Response::text(200, "ok"),
         Err(why @ Unavailable::TimedOut) => why.into(),
     }
 }
@@ -14,7 +14,8 @@ pub(super) async fn live(server: &ServerHandle) -> Response {
 /// The readiness probe. A voter without a vote is not ready, so that a rolling restart waits for
 /// it.
 pub(super) async fn ready(server: &ServerHandle) -> Response {
-    match server.availability().await.map(|it| it.reason) {
+    let health = server.health().await;
+    match health.map(|it| it.availability.reason.clone()) {
         Ok(Some(reason)) if !reason.is_ready => Response::text(
             503,
             &format!(

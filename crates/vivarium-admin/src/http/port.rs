@@ -1,7 +1,7 @@
 //! The listener of an HTTP port.
 
 use super::connection::{Service, serve};
-use super::connections::Connections;
+use super::connections::{Connections, Probing};
 use super::https::{Accepted, Duplex, Https};
 use super::service::service;
 use super::{Handler, Response};
@@ -43,10 +43,11 @@ impl Port {
         loop {
             let (stream, from) = next_connection(|| listener.accept()).await;
             let (handler, https, idle) = (handler.clone(), https.clone(), self.idle);
-            connections.admit(from.ip(), async move {
+            let connection = |probing| async move {
                 // The client notices a failed connection, so it is not logged.
-                let _ = serve_client(stream, handler, (*https).as_ref(), idle).await;
-            });
+                let _ = serve_client(stream, handler, (*https).as_ref(), idle, probing).await;
+            };
+            connections.admit(from.ip(), connection).await;
         }
     }
 
@@ -144,6 +145,7 @@ async fn serve_client(
     handler: Arc<impl Handler>,
     https: Option<&Https>,
     idle: Duration,
+    probing: Probing,
 ) -> io::Result<()> {
     let peer = socket.peer_addr()?.ip();
     let accepted = match https {
@@ -151,10 +153,10 @@ async fn serve_client(
         None => Accepted::Stream(Box::new(socket), None),
     };
     let (stream, service): (Box<dyn Duplex>, Service) = match accepted {
-        Accepted::Stream(stream, client) => (stream, service(handler, peer, client)),
+        Accepted::Stream(stream, client) => (stream, service(handler, peer, client, probing)),
         Accepted::Plaintext(socket) => {
             handler.on_plaintext();
-            (Box::new(socket), service(handler, peer, None))
+            (Box::new(socket), service(handler, peer, None, probing))
         }
         Accepted::NeedsTls(socket) => {
             let refusal =

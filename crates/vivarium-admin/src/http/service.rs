@@ -1,6 +1,7 @@
 //! The checks that every request passes before a handler sees it.
 
 use super::connection::Service;
+use super::connections::Probing;
 use super::request::CertifiedClient;
 use super::{Body, Handler, Request, Response};
 use hyper::Version;
@@ -16,15 +17,25 @@ pub(super) fn service(
     handler: Arc<impl Handler>,
     peer: IpAddr,
     client: Option<CertifiedClient>,
+    probing: Probing,
 ) -> Service {
     let client = client.map(Arc::new);
-    Box::new(move |request| Box::pin(answer(handler.clone(), peer, client.clone(), request)))
+    Box::new(move |request| {
+        Box::pin(answer(
+            handler.clone(),
+            peer,
+            client.clone(),
+            probing.clone(),
+            request,
+        ))
+    })
 }
 
 async fn answer<H: Handler>(
     handler: Arc<H>,
     peer: IpAddr,
     client: Option<Arc<CertifiedClient>>,
+    probing: Probing,
     request: hyper::Request<Incoming>,
 ) -> Response {
     let (head, body) = request.into_parts();
@@ -39,6 +50,10 @@ async fn answer<H: Handler>(
         closes = true;
         Response::text(400, "the request must have exactly one valid Host header")
     } else {
+        let _probing = match handler.is_probe(&request) {
+            true => Some(probing.lock().await),
+            false => None,
+        };
         handler.answer(&request, &mut Body(body)).await
     };
     if closes {

@@ -1,6 +1,7 @@
 //! Tests of the HTTP server and client: malformed input, timeouts and body framing.
 
 use super::connection::{HEAD_BYTES_MAX, HEADERS_MAX, serve};
+use super::connections::{Connections, Probing};
 use super::service::service;
 use super::write_timeout::WriteTimeout;
 use super::{Body, Handler, Method, Request, Response, client};
@@ -19,11 +20,19 @@ struct Routes(Arc<Semaphore>);
 impl Handler for Routes {
     const METHODS: (&'static [Method], &'static str) = (&[Method::Get, Method::Post], "no");
 
+    fn is_probe(&self, request: &Request) -> bool {
+        request.path == "/probe"
+    }
+
     async fn answer(&self, request: &Request, body: &mut Body) -> Response {
         match request.path.as_str() {
             "/long" => {
                 let permit = self.0.clone().acquire_owned().await.ok();
                 Response::text(200, &"long ".repeat(10_000)).holding(permit)
+            }
+            "/probe" => {
+                drop(self.0.acquire().await);
+                Response::text(200, "alive")
             }
             "/echo" => match body.next().await {
                 Ok(bytes) => Response::new(200, "text/plain", bytes.unwrap_or_default()),
@@ -51,6 +60,7 @@ fn connect(idle: Duration) -> (DuplexStream, Arc<Semaphore>) {
         Arc::new(Routes(permits.clone())),
         [127, 0, 0, 1].into(),
         None,
+        Probing::default(),
     );
     // Like TLS, this stream holds bytes back until it is flushed.
     tokio::spawn(serve(Box::new(BufStream::new(server)), idle, service));
@@ -69,6 +79,54 @@ async fn exchange(request: &str) -> String {
     let (mut client, _) = connect(LONG);
     client.write_all(request.as_bytes()).await.unwrap();
     read_to_end(client).await
+}
+
+/// The whole response of a port to a `GET`.
+pub(crate) async fn get(handler: &Arc<impl Handler>, path: &str) -> String {
+    let (mut client, server) = duplex(4096);
+    let service = service(
+        handler.clone(),
+        [127, 0, 0, 1].into(),
+        None,
+        Probing::default(),
+    );
+    tokio::spawn(serve(Box::new(server), LONG, service));
+    let request = format!("GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n");
+    client.write_all(request.as_bytes()).await.unwrap();
+    read_to_end(client).await
+}
+
+pub(crate) fn request(path: &str) -> Request {
+    let (head, ()) = hyper::Request::get(path).body(()).unwrap().into_parts();
+    Request::new(&head, [127, 0, 0, 1].into(), None)
+}
+
+#[tokio::test]
+async fn a_crowd_from_the_same_address_does_not_evict_a_probe_before_its_answer() {
+    let (mut client, server) = duplex(4096);
+    let request = b"GET /probe HTTP/1.1\r\nHost: h\r\n\r\n";
+    client.write_all(request).await.unwrap();
+    let (busy, from) = (Arc::new(Semaphore::new(0)), [127, 0, 0, 1].into());
+    let routes = Arc::new(Routes(busy.clone()));
+    let probe = |probing| async move {
+        let service = service(routes, from, None, probing);
+        serve(Box::new(server), LONG, service).await.unwrap();
+    };
+    let mut connections = Connections::default();
+    let crowd = async {
+        connections.admit(from, probe).await;
+        for _ in 0..200 {
+            connections.admit(from, |_| std::future::pending()).await;
+        }
+    };
+    let server_thread = async {
+        for _ in 0..1_000 {
+            tokio::task::yield_now().await;
+        }
+        busy.add_permits(1);
+    };
+    tokio::join!(crowd, server_thread);
+    assert!(read_to_end(client).await.ends_with("alive\n"));
 }
 
 #[tokio::test]

@@ -1,4 +1,6 @@
 use super::*;
+use crate::http::tests::get;
+use crate::server_handle::tests::{pause_brief_queries, pause_reports, start};
 use replica::{Config, Replica};
 use shell_core::Clock;
 use std::collections::BTreeMap;
@@ -99,4 +101,23 @@ fn a_scrape_may_ask_for_single_metrics() {
         types.into_keys().collect::<Vec<_>>(),
         ["fsynctime", "znode_count"]
     );
+}
+
+#[tokio::test]
+async fn a_scrape_shares_no_queue_with_reports_or_brief_queries() {
+    let (server, hosted, _home) = start().await;
+    pause_reports(&server).await;
+    pause_brief_queries(&server).await;
+    let port = Metrics {
+        server,
+        certificates: Certificates::default(),
+        requires_client_tls: false,
+        with_process: false,
+    };
+    assert!(
+        get(&port.into(), "/metrics")
+            .await
+            .contains("vivarium_serving 1")
+    );
+    hosted.stop().await.unwrap();
 }

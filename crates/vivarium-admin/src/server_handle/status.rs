@@ -4,7 +4,7 @@
 use super::{ServerHandle, TIMEOUT, Unavailable};
 use replica::io::EvictError;
 use replica::{Command, Replica};
-use server_metrics::status::{Availability, EnsembleView, MemoryShortage, Top};
+use server_metrics::status::{EnsembleView, MemoryShortage, Top};
 use std::net::IpAddr;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -14,10 +14,6 @@ impl ServerHandle {
     /// What the server knows about every member.
     pub(crate) async fn ensemble(&self) -> Result<EnsembleView, Unavailable> {
         self.query_briefly(Replica::ensemble).await
-    }
-
-    pub(crate) async fn availability(&self) -> Result<Availability, Unavailable> {
-        self.query_briefly(Replica::availability).await
     }
 
     pub(crate) async fn memory_shortage(&self) -> Result<Option<MemoryShortage>, Unavailable> {

@@ -13,7 +13,7 @@ use server_metrics::status::{MemberRole, MemberView, parse_session};
 pub(super) async fn status(admin: &Admin) -> Outcome<Response> {
     let view = admin.server.ensemble().await?;
     let mut status = serde_json::json!(view);
-    status["availability"] = serde_json::json!(admin.server.availability().await?);
+    status["availability"] = serde_json::json!(admin.server.health().await?.availability);
     if let Some(mut shortage) = admin.server.memory_shortage().await? {
         // The visitor may have no certificate with which to list znodes.
         shortage
@@ -47,7 +47,10 @@ pub(super) async fn evict(admin: &Admin, request: &Request) -> Outcome {
 /// remains for scripts.
 pub(super) async fn servers(admin: &Admin) -> Outcome {
     let view = admin.server.ensemble().await?;
-    let plain_port = admin.server.query(admin.process.plain_port()).await?;
+    let plain_port = admin
+        .server
+        .query_briefly(admin.process.plain_port())
+        .await?;
     let describe = |server: &MemberView| {
         let is_me = server.id == view.server;
         let port = server.status.as_ref().and_then(|status| status.client_port);

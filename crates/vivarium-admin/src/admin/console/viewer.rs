@@ -115,7 +115,9 @@ pub(super) async fn credentials<'r>(
     let Some(login) = header.strip_prefix("digest ") else {
         return Err(Failure::new(401, "sign in through the console"));
     };
-    let rules = admin.server.query(|replica| replica.config().auth.clone());
+    let rules = admin
+        .server
+        .query_briefly(|replica| replica.config().auth.clone());
     let auth = super_user::check(Some(header), &rules.await?);
     let auth = auth.map_err(|_| Failure::new(403, "wrong super user name or password"))?;
     Ok((login.split(':').next().unwrap_or_default(), auth))

@@ -131,7 +131,11 @@ impl Change<'_> {
 
 /// A client of this server, authenticated with `auth`.
 pub(super) async fn client(admin: &Admin, auth: Auth) -> Outcome<Client> {
-    let Some(port) = admin.server.query(admin.process.plain_port()).await? else {
+    let Some(port) = admin
+        .server
+        .query_briefly(admin.process.plain_port())
+        .await?
+    else {
         let why = "the console cannot change znodes, because the client port requires TLS; use `vivarium shell`";
         return Err(Failure::new(503, why));
     };
