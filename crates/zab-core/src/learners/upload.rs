@@ -7,6 +7,8 @@ use zk_types::{Bytes, SnapshotId};
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct Upload {
     pub(crate) id: SnapshotId,
+    /// How many requests may be unanswered.
+    pub(super) allowance: u8,
     pub(super) requests: VecDeque<ChunkRequest>,
 }
 
@@ -20,9 +22,10 @@ pub(super) struct ChunkRequest {
 }
 
 impl Upload {
-    pub(super) fn new(id: SnapshotId) -> Self {
+    pub(super) fn new(id: SnapshotId, allowance: u8) -> Self {
         Upload {
             id,
+            allowance,
             requests: VecDeque::new(),
         }
     }

@@ -293,6 +293,7 @@ pub(super) fn chunk(id: SnapshotId, offset: u64, bytes: &[u8]) -> Message {
 #[test]
 fn a_slow_disk_throttles_the_snapshot_download() {
     let (mut machine, link) = awaiting_sync();
+    machine.zab.cx.settings.learner_backlog_bytes_max = 32 * 16;
     let body = [7; 100];
     let (id, meta) = snapshot(&body);
     machine.take_outputs();

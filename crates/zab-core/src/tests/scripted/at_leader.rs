@@ -329,7 +329,7 @@ pub(super) fn offering_snapshot() -> Machine {
     machine.take_outputs();
     machine.recv(link(3), ack_epoch(&[], true));
     let (id, meta) = snapshot();
-    let allowance = Message::SnapAllowance { requests: 32 };
+    let allowance = Message::SnapAllowance { requests: 255 };
     assert_eq!(machine.messages(), [allowance, Message::Snap { id, meta }]);
     machine
 }
@@ -391,7 +391,7 @@ fn chunk_requests_are_limited_in_range_and_number() {
     let lengths =
         select!(machine.take_outputs(), Output::ReadSnapshot { bytes_max, .. } => bytes_max);
     assert_eq!(lengths, [16, 10]);
-    for _ in 2..32 {
+    for _ in 2..255 {
         machine.recv(link(3), want(id, 16));
     }
     assert_eq!(machine.closed(), []);
