@@ -4,7 +4,7 @@ use sim_oracles::rule::Rule;
 use sim_script::scenario::{Expect, ReadError, Scenario, without_comment};
 use std::fs;
 use std::path::{Path, PathBuf};
-use text_file::{check_line, decode};
+use text_file::{check_line, decode, read_file};
 
 /// Reads a scenario file, and prints its warnings.
 ///
@@ -47,7 +47,7 @@ fn read_with(
     file: &Path,
 ) -> Result<Scenario, String> {
     let name = file.display();
-    let bytes = fs::read(file).map_err(|error| format!("cannot read {name}: {error}"))?;
+    let bytes = read_file(file).map_err(|error| format!("cannot read {name}: {error}"))?;
     let text = decode(&bytes);
     for (number, line) in (1..).zip(text.lines()) {
         check_line(number, without_comment(line)).map_err(|error| format!("{name}: {error}"))?;

@@ -31,12 +31,13 @@ pub fn read_backup(file: &[u8]) -> Result<StoredState, String> {
 }
 
 /// Like [`read_backup`], with at most about `memory_max` bytes of memory, and `spool_max` bytes of
-/// the empty file `spool`.
+/// the empty file `spool`. A backup in Vivarium's format needs them only for `subtree`.
 ///
 /// # Errors
 /// As [`read_backup`], and when either limit does not suffice.
 pub fn spool_backup(
     file: &mut dyn Read,
+    subtree: &str,
     mut spool: File,
     (memory_max, spool_max): (u64, u64),
 ) -> Result<Backup, String> {
@@ -64,7 +65,10 @@ pub fn spool_backup(
         let contents = decompress_within(&whole, bytes_max).map_err(unreadable)?;
         return Ok(read_backup(&contents.ok_or(APACHE_TOO_LARGE)?)?.tree.into());
     }
-    let (mut reader, mut spooled) = (BackupReader::new(TreeConfig::new(rand::random())), 0);
+    let (mut reader, mut spooled) = (
+        BackupReader::new(TreeConfig::new(rand::random()), subtree),
+        0,
+    );
     while !part.is_empty() {
         let values = reader.push(&part).map_err(damaged)?;
         spooled += values.len() as u64;
@@ -119,4 +123,4 @@ pub fn is_vivarium_backup(mut file: impl Read) -> bool {
 pub const NO_BACKUP: &str =
     "this file is no backup: neither a snapshot of vivarium nor one of Apache ZooKeeper";
 const VIVARIUM_MAGIC: &[u8] = b"VIVSNAP";
-const APACHE_MAGIC: &[u8] = b"ZKSN";
+pub(crate) const APACHE_MAGIC: &[u8] = b"ZKSN";

@@ -5,7 +5,7 @@
 
 use flate2::read::MultiGzDecoder;
 use std::borrow::Cow;
-use std::io::{self, Read};
+use std::io::{self, BufRead, Cursor, Read};
 
 pub(crate) const GZIP: [u8; 2] = [0x1f, 0x8b];
 const SNAPPY: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
@@ -24,21 +24,31 @@ pub(crate) fn decompress(file: &[u8]) -> io::Result<Cow<'_, [u8]>> {
 pub(crate) fn decompress_within(file: &[u8], bytes_max: u64) -> io::Result<Option<Cow<'_, [u8]>>> {
     let contents = if file.len() as u64 >= bytes_max {
         return Ok(None);
-    } else if file.starts_with(&GZIP) {
+    } else if file.starts_with(&GZIP) || file.starts_with(&SNAPPY) {
         let mut contents = Vec::new();
-        MultiGzDecoder::new(file)
+        decompressing(file)?
             .take(bytes_max)
             .read_to_end(&mut contents)?;
-        Cow::Owned(contents)
-    } else if file.starts_with(&SNAPPY) {
-        let Some(contents) = decompress_snappy(file, bytes_max)? else {
-            return Ok(None);
-        };
         Cow::Owned(contents)
     } else {
         Cow::Borrowed(file)
     };
     Ok(((contents.len() as u64) < bytes_max).then_some(contents))
+}
+
+/// A reader of the decompressed contents, or of the file itself if it is not compressed.
+pub(crate) fn decompressing<'f>(mut file: impl Read + 'f) -> io::Result<Box<dyn Read + 'f>> {
+    let header = read_up_to(&mut file, SNAPPY_HEADER_BYTES)?;
+    Ok(if header.starts_with(&GZIP) {
+        Box::new(MultiGzDecoder::new(Cursor::new(header).chain(file)))
+    } else if !header.starts_with(&SNAPPY) {
+        Box::new(Cursor::new(header).chain(file))
+    } else if header.len() == SNAPPY_HEADER_BYTES {
+        let block = Cursor::default();
+        Box::new(SnappyDecoder { file, block })
+    } else {
+        return Err(truncated());
+    })
 }
 
 /// Whether the decompressed contents may start with one of `magics`, judging only by the file's
@@ -55,24 +65,46 @@ pub(crate) fn may_begin_with(beginning: &[u8], magics: &[&[u8]]) -> bool {
     read.is_ok() && (has_magic(&first) || first == SNAPPY || first.starts_with(&GZIP))
 }
 
-fn decompress_snappy(file: &[u8], bytes_max: u64) -> io::Result<Option<Vec<u8>>> {
-    let mut rest = file.get(SNAPPY_HEADER_BYTES..).ok_or_else(truncated)?;
-    let mut decoder = snap::raw::Decoder::new();
-    let mut contents = Vec::new();
-    while let Some((length, blocks)) = rest.split_first_chunk() {
-        let length = usize::try_from(u32::from_be_bytes(*length)).map_err(|_| truncated())?;
-        let (block, next) = blocks.split_at_checked(length).ok_or_else(truncated)?;
-        if (contents.len() + snap::raw::decompress_len(block)?) as u64 >= bytes_max {
-            return Ok(None);
+/// Reads the blocks of `snappy-java`'s stream format, each of which follows its length.
+struct SnappyDecoder<R> {
+    file: R,
+    block: Cursor<Vec<u8>>,
+}
+
+/// Apache writes blocks of 32 KiB. The limit keeps a corrupt length from filling the memory.
+const SNAPPY_BLOCK_BYTES_MAX: usize = 32 << 20;
+
+impl<R: Read> Read for SnappyDecoder<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while self.block.fill_buf()?.is_empty() {
+            let prefix = read_up_to(&mut self.file, 4)?;
+            if prefix.is_empty() {
+                return Ok(0);
+            }
+            let length = u32::from_be_bytes(prefix.try_into().map_err(|_| truncated())?) as usize;
+            let block = read_up_to(&mut self.file, check_block_length(length)?)?;
+            if block.len() < length {
+                return Err(truncated());
+            }
+            check_block_length(snap::raw::decompress_len(&block)?)?;
+            self.block = Cursor::new(snap::raw::Decoder::new().decompress_vec(&block)?);
         }
-        contents.extend(decoder.decompress_vec(block)?);
-        rest = next;
+        self.block.read(buffer)
     }
-    if rest.is_empty() {
-        Ok(Some(contents))
-    } else {
-        Err(truncated())
+}
+
+fn check_block_length(length: usize) -> io::Result<usize> {
+    if length > SNAPPY_BLOCK_BYTES_MAX {
+        let why = "the length of a compressed block is not valid";
+        return Err(io::Error::new(io::ErrorKind::InvalidData, why));
     }
+    Ok(length)
+}
+
+fn read_up_to(file: &mut impl Read, length: usize) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    file.take(length as u64).read_to_end(&mut bytes)?;
+    Ok(bytes)
 }
 
 fn truncated() -> io::Error {

@@ -5,6 +5,7 @@ use apache_files::{FileName, read_epoch};
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use text_file::read_file;
 use zk_types::{Epoch, Zxid};
 
 /// The files in `dataDir` and `dataLogDir`.
@@ -105,7 +106,7 @@ impl ApacheFiles {
                 Some(FileName::Snapshot(zxid, _)) => self.snapshots.push((zxid, path)),
                 Some(FileName::Log(zxid)) => self.logs.push((zxid, path)),
                 None if name == "currentEpoch" || name == "acceptedEpoch" => {
-                    let text = fs::read(&path).map_err(MoveError::file("read", &path))?;
+                    let text = read_file(&path).map_err(MoveError::file("read", &path))?;
                     self.accepted = self.accepted.max(read_epoch(&text).unwrap_or_default());
                 }
                 None => {}

@@ -2,14 +2,15 @@
 //! tree, and reports an inconsistent record as a [`Misfit`]. [`Order`] skips the transactions up to
 //! the snapshot's zxid, and detects gaps in those after ("behind") it.
 
-use super::compressed::decompress;
+use super::backup::APACHE_MAGIC;
+use super::compressed::{decompress, may_begin_with};
 use super::directory::ApacheFiles;
 use super::{MoveError, Unusable};
 use apache_files::{LogReader, Order, logs_behind, read_snapshot};
 use replica::StoredState;
 use session::Sessions;
-use std::fs;
 use std::path::{Path, PathBuf};
+use text_file::read_if;
 use vivarium_log::Log;
 use zk_types::{SessionId, Txn, TxnHeader, Zxid, mutant};
 use znode_tree::{Adoption, Misfit, TreeConfig};
@@ -118,7 +119,8 @@ fn read_logs_only(files: &ApacheFiles, log: Log) -> Result<StoredState, MoveErro
 fn newest_valid(files: &ApacheFiles, log: Log) -> Result<(Zxid, Loader, Zxid), MoveError> {
     let mut first_failure = None;
     for (zxid, path) in files.snapshots.iter().rev() {
-        let file = fs::read(path).map_err(MoveError::file("read", path))?;
+        let file = read_if(path, |beginning| may_begin_with(beginning, &[APACHE_MAGIC]));
+        let file = file.map_err(MoveError::file("read", path))?;
         match Loader::from_snapshot(path, &file) {
             Ok((loader, last)) => return Ok((*zxid, loader, last)),
             Err(why) => {
@@ -170,7 +172,8 @@ impl Loader {
 
     /// Replays the transactions of a log file that come after the snapshot.
     fn replay_file(&mut self, path: &Path, order: &mut Order, log: Log) -> Result<(), MoveError> {
-        let file = fs::read(path).map_err(MoveError::file("read", path))?;
+        let file = read_if(path, |beginning| LogReader::new(beginning).is_ok());
+        let file = file.map_err(MoveError::file("read", path))?;
         self.replay(path, &file, order, log)
             .map_err(Unusable::of(path))
     }
@@ -243,6 +246,7 @@ impl Loader {
 mod tests {
     use super::*;
     use apache_files::{OPEN_ACCESS, SnapshotWriter};
+    use std::fs;
     use vivarium_log::Level;
     use zk_types::{Acl, StoredStat};
 

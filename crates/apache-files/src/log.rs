@@ -45,25 +45,52 @@ pub struct Entry {
 pub struct LogReader<'a> {
     /// The file without the zeros at its end.
     bytes: &'a [u8],
+    /// The offset of `bytes` in the whole file.
+    start: usize,
     at: usize,
+    /// Where the last complete record ends in `bytes`.
+    complete: usize,
     last: Zxid,
     torn: Option<Damage>,
 }
 
+/// The state of a [`LogReader`] between two pieces of a file.
+#[derive(Clone, Copy, Debug)]
+pub struct PausedLog {
+    start: usize,
+    last: Zxid,
+}
+
+impl PausedLog {
+    /// Continues with the bytes after those that were consumed.
+    pub fn resume(self, rest: &[u8]) -> LogReader<'_> {
+        let used = rest.iter().rposition(|&byte| byte != 0);
+        LogReader {
+            bytes: &rest[..used.map_or(0, |last| last + 1)],
+            start: self.start,
+            at: 0,
+            complete: 0,
+            last: self.last,
+            torn: None,
+        }
+    }
+}
+
 impl<'a> LogReader<'a> {
-    /// A reader over the contents of a whole file. An empty file, which a crash may leave, is an
-    /// empty log.
+    /// A reader over the contents of a file. An empty file, which a crash may leave, is an empty log.
+    /// To pass a file in pieces, see [`LogReader::pause`].
     ///
     /// # Errors
     /// When the magic number or the version is wrong.
     pub fn new(file: &'a [u8]) -> Result<Self, Damage> {
-        let used = file.iter().rposition(|&byte| byte != 0);
-        let bytes = &file[..used.map_or(0, |last| last + 1)];
+        let (start, last) = (0, Zxid::ZERO);
+        let first = PausedLog { start, last }.resume(file);
+        let (bytes, complete) = (first.bytes, HEADER_BYTES.min(file.len()));
         let log = |at, torn| LogReader {
-            bytes,
             at,
-            last: Zxid::ZERO,
+            complete,
             torn,
+            ..first
         };
         if bytes.is_empty() {
             return Ok(log(0, None));
@@ -96,6 +123,14 @@ impl<'a> LogReader<'a> {
         self.torn
     }
 
+    /// Stops after the last complete record, and returns how many bytes of the input are consumed.
+    /// Call this if the input has the file's header but not its end: an error may then only mean that
+    /// a record is cut off.
+    pub fn pause(self) -> (usize, PausedLog) {
+        let (start, last) = (self.start + self.complete, self.last);
+        (self.complete, PausedLog { start, last })
+    }
+
     fn read(&mut self) -> Result<Option<Entry>, Damage> {
         if self.at >= self.bytes.len() {
             return Ok(None);
@@ -104,19 +139,19 @@ impl<'a> LogReader<'a> {
         let Some(payload) = payload_at(self.bytes, start, &mut { usize::MAX }) else {
             self.at = self.bytes.len();
             if self.has_later_transaction(start) {
-                return Err(Damage::at(start, Fault::DamagedMiddle));
+                return Err(Damage::at(self.start + start, Fault::DamagedMiddle));
             }
-            self.torn = Some(Damage::at(start, Fault::Torn));
+            self.torn = Some(Damage::at(self.start + start, Fault::Torn));
             return Ok(None);
         };
         self.at = start + PREFIX_BYTES + payload.len() + 1;
         let (header, txn, digest) = read_transaction(payload).map_err(|fault| {
             self.at = self.bytes.len();
-            Damage::at(start, fault)
+            Damage::at(self.start + start, fault)
         })?;
-        self.last = self.last.max(header.zxid);
+        (self.last, self.complete) = (self.last.max(header.zxid), self.at);
         Ok(Some(Entry {
-            offset: u64::try_from(start).unwrap_or(u64::MAX),
+            offset: u64::try_from(self.start + start).unwrap_or(u64::MAX),
             header,
             txn,
             digest,

@@ -94,6 +94,32 @@ pub struct Seals {
 pub struct Nodes<'a> {
     input: Input<'a>,
     state: State,
+    /// Where the last complete node ends in the input.
+    complete: usize,
+}
+
+/// The state of [`Nodes`] between two pieces of a file.
+#[derive(Clone)]
+pub struct PausedNodes {
+    start: usize,
+    checksum: Adler32,
+}
+
+impl PausedNodes {
+    /// Continues with the bytes after those that were consumed.
+    pub fn resume(self, rest: &[u8]) -> Nodes<'_> {
+        Nodes {
+            input: Input::new(rest, self),
+            state: State::Reading,
+            complete: 0,
+        }
+    }
+}
+
+impl core::fmt::Debug for PausedNodes {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        write!(f, "PausedNodes(at {})", self.start)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,17 +129,14 @@ enum State {
     Failed(Damage),
 }
 
-/// Starts to read a snapshot from the contents of a whole uncompressed file.
+/// Starts to read a snapshot from the contents of an uncompressed file. To pass it in pieces, see
+/// [`Nodes::pause`].
 ///
 /// # Errors
 /// When the file is not a snapshot, or is corrupt before the first node.
 pub fn read_snapshot(file: &[u8]) -> Result<(Head, Nodes<'_>), Damage> {
-    let mut input = Input {
-        file,
-        reader: Reader::new(file, file.len()),
-        summed: 0,
-        checksum: Adler32::new(),
-    };
+    let (start, checksum) = (0, Adler32::new());
+    let mut input = Input::new(file, PausedNodes { start, checksum });
     if !file.starts_with(&MAGIC.to_be_bytes()) {
         let expected = "snapshot";
         return Err(Damage::at(0, Fault::Magic { expected }));
@@ -143,8 +166,15 @@ pub fn read_snapshot(file: &[u8]) -> Result<(Head, Nodes<'_>), Damage> {
         sessions,
         access: AccessLists(access),
     };
-    let state = State::Reading;
-    Ok((head, Nodes { input, state }))
+    let (state, complete) = (State::Reading, input.offset());
+    Ok((
+        head,
+        Nodes {
+            input,
+            state,
+            complete,
+        },
+    ))
 }
 
 fn read_access_list(reader: &mut Reader<'_>) -> Result<Vec<Acl>, DecodeError> {
@@ -170,14 +200,30 @@ impl<'a> Nodes<'a> {
         let start = self.input.offset();
         let node = self.input.read(|reader| Ok(read_node(reader)?))?;
         if let Some(node) = &node {
-            ZnodePath::validate(&node.path).map_err(|why| Damage::at(start, Fault::Path(why)))?;
+            ZnodePath::validate(&node.path)
+                .map_err(|why| self.input.damage(start, Fault::Path(why)))?;
+            self.complete = self.input.offset();
         }
         Ok(node)
     }
 
     /// Where the next node begins in the file.
     pub fn offset(&self) -> u64 {
-        u64::try_from(self.input.offset()).unwrap_or(u64::MAX)
+        u64::try_from(self.input.start + self.input.offset()).unwrap_or(u64::MAX)
+    }
+
+    /// Stops after the last complete node, and returns how many bytes of the input are consumed. Call
+    /// this if the input is not the end of the file: an error may then only mean that a node is cut off.
+    pub fn pause(mut self) -> (usize, PausedNodes) {
+        let Input {
+            file,
+            start,
+            checksum,
+            ..
+        } = &mut self.input;
+        checksum.write_slice(&file[..self.complete]);
+        let (start, checksum) = (*start + self.complete, *checksum);
+        (self.complete, PausedNodes { start, checksum })
     }
 
     /// Reads any remaining nodes, and verifies the rest of the file.
@@ -277,6 +323,8 @@ fn read_digest(reader: &mut Reader<'_>) -> Result<Option<(Zxid, u64)>, Fault> {
 #[derive(Clone)]
 struct Input<'a> {
     file: &'a [u8],
+    /// The offset of `file` in the whole file.
+    start: usize,
     reader: Reader<'a>,
     /// How many bytes are in the checksum.
     summed: usize,
@@ -284,6 +332,21 @@ struct Input<'a> {
 }
 
 impl<'a> Input<'a> {
+    fn new(file: &'a [u8], PausedNodes { start, checksum }: PausedNodes) -> Self {
+        let reader = Reader::new(file, start + file.len());
+        Input {
+            file,
+            start,
+            reader,
+            summed: 0,
+            checksum,
+        }
+    }
+
+    fn damage(&self, offset: usize, fault: Fault) -> Damage {
+        Damage::at(self.start + offset, fault)
+    }
+
     fn offset(&self) -> usize {
         self.file.len() - self.reader.remaining()
     }
@@ -294,7 +357,7 @@ impl<'a> Input<'a> {
         read: impl FnOnce(&mut Reader<'a>) -> Result<T, Fault>,
     ) -> Result<T, Damage> {
         let start = self.offset();
-        read(&mut self.reader).map_err(|fault| Damage::at(start, fault))
+        read(&mut self.reader).map_err(|fault| self.damage(start, fault))
     }
 
     /// Verifies the checksum of all preceding bytes, and the terminator after it.

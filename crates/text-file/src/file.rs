@@ -1,4 +1,4 @@
-//! Reads whole files, up to a size limit.
+//! Reads whole files, unless their size or beginning shows that they are of the wrong kind.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -34,9 +34,36 @@ pub fn read_at_most(path: &Path, mib_max: u64) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
+/// Reads a file of a kind that has no size limit. If `is_plausible` rejects the first 256 KiB of a
+/// longer file, only those are returned, and the caller's parser reports what is wrong with them.
+///
+/// # Errors
+/// If the file cannot be read.
+pub fn read_if(path: &Path, is_plausible: impl FnOnce(&[u8]) -> bool) -> io::Result<Vec<u8>> {
+    let (mut file, mut bytes) = (File::open(path)?, Vec::new());
+    let length = file
+        .by_ref()
+        .take(BEGINNING_BYTES)
+        .read_to_end(&mut bytes)?;
+    if length as u64 == BEGINNING_BYTES && is_plausible(&bytes) {
+        file.read_to_end(&mut bytes)?;
+    }
+    Ok(bytes)
+}
+
+const BEGINNING_BYTES: u64 = 256 << 10;
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_plausible_file_is_read_beyond_its_beginning() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        file.as_file().set_len(1 << 20).unwrap();
+        assert_eq!(read_if(file.path(), |_| true).unwrap().len(), 1 << 20);
+        assert_eq!(read_if(file.path(), |_| false).unwrap().len(), 256 << 10);
+    }
 
     #[test]
     fn a_file_may_reach_the_limit_but_not_exceed_it() {

@@ -53,6 +53,9 @@ struct Queue {
     /// The pause after a query, as a multiple of the query's duration.
     pause_factor: u32,
     pause_max: Duration,
+    /// Whether it also pauses while there is no session. The super user's queue does not: there is no
+    /// client to spare, and a pause would only lengthen the outage that a restore ends.
+    pauses_without_sessions: bool,
 }
 
 impl Queue {
@@ -61,6 +64,7 @@ impl Queue {
             next_start: Arc::new(Mutex::new(Instant::ZERO)),
             pause_factor,
             pause_max: Duration::MAX,
+            pauses_without_sessions: true,
         }
     }
 
@@ -93,7 +97,10 @@ impl ServerHandle {
             brief: Queue::brief(),
             probes: Queue::brief(),
             health: Mutex::default(),
-            privileged: Queue::new(PRIVILEGED_PAUSE_FACTOR),
+            privileged: Queue {
+                pauses_without_sessions: false,
+                ..Queue::new(PRIVILEGED_PAUSE_FACTOR)
+            },
         }))
     }
 
@@ -129,7 +136,8 @@ impl ServerHandle {
         self.query_in(|inner| &inner.brief, query).await
     }
 
-    /// As [`ServerHandle::query`], for the super user, who may take a quarter of the thread's time.
+    /// As [`ServerHandle::query`], for the super user, who may take a quarter of the thread's time,
+    /// or all of it while there is no session.
     pub(crate) async fn query_privileged<T: Send + 'static>(
         &self,
         query: impl FnOnce(&Replica) -> T + Send + 'static,
@@ -147,13 +155,19 @@ impl ServerHandle {
         // A request that is cancelled up to here leaves the queue, so the limit on connections
         // bounds the queue's length.
         let mut next_start = Arc::clone(&queue.next_start).lock_owned().await;
-        sleep(clock.until(*next_start)).await;
+        // Even a sleep of no length waits for the timer's next millisecond.
+        if *next_start > clock.now() {
+            sleep(clock.until(*next_start)).await;
+        }
+        let always_pauses = queue.pauses_without_sessions;
         let (reply, receiver) = oneshot::channel();
         inspector.inspect(move |replica| {
             let began = clock.now();
             let answer = query(replica);
+            let has_sessions = !replica.sessions().is_empty() || replica.local_sessions_open() > 0;
+            let charged = (always_pauses || has_sessions).then(|| clock.now().since(began));
             // The asking task may have ended.
-            let _ = reply.send((answer, clock.now().since(began)));
+            let _ = reply.send((answer, charged.unwrap_or_default()));
         });
         let (pause_factor, pause_max) = (queue.pause_factor, queue.pause_max);
         // A separate task, so that the pause applies even if the request is cancelled.

@@ -6,8 +6,8 @@ use crate::error::{BackupError, file_error, no_answer};
 use crate::output::{Progress, print};
 use apache_convert::{NO_BACKUP, is_vivarium_backup, may_be_backup};
 use serde_json::{Deserializer, Value, json};
-use std::fs::File;
-use std::io::{self, BufReader, IsTerminal, Read, Write};
+use std::fs::{File, Metadata};
+use std::io::{self, BufReader, IsTerminal, Read, Seek, Write};
 use std::path::Path;
 use vivarium_admin::client::Reply;
 use vivarium_log::Log;
@@ -29,17 +29,22 @@ pub fn run_restore(arguments: &RestoreArguments, log: Log) -> Result<(), BackupE
         command.send(&mut backup, None, arguments.dry_run)?
     } else {
         let file = File::open(path).map_err(file_error("read", path))?;
-        let length = file.metadata().ok().map(|metadata| metadata.len());
-        let mut file = check_beginning(file, path, accepts_fuzzy, log)?;
-        if is_interactive && !arguments.yes && !arguments.dry_run {
-            // The file may be a pipe, and both uploads must have the same contents.
-            let mut backup = Vec::new();
-            let read = file.read_to_end(&mut backup);
-            read.map_err(file_error("read", path))?;
-            command.confirm(&backup)?;
-            command.send(&mut &backup[..], Some(backup.len() as u64), false)?
+        let metadata = file.metadata().map_err(file_error("read", path))?;
+        let length = Some(metadata.len());
+        let mut backup = check_beginning(&file, path, accepts_fuzzy, log)?;
+        if !is_interactive || arguments.yes || arguments.dry_run {
+            command.send(&mut backup, length, arguments.dry_run)?
+        } else if metadata.is_file() {
+            command.confirm(&mut backup, length)?;
+            rewind_unchanged(&file, &metadata).map_err(file_error("restore", path))?;
+            command.send(&mut &file, length, false)?
         } else {
-            command.send(&mut file, length, arguments.dry_run)?
+            // A pipe cannot be read twice.
+            let mut whole = Vec::new();
+            let read = backup.read_to_end(&mut whole);
+            let length = Some(read.map_err(file_error("read", path))? as u64);
+            command.confirm(&mut &whole[..], length)?;
+            command.send(&mut &whole[..], length, false)?
         }
     };
     if !arguments.dry_run {
@@ -58,6 +63,16 @@ pub fn run_restore(arguments: &RestoreArguments, log: Log) -> Result<(), BackupE
         print(counts(&result, "would be"))?;
     }
     Ok(())
+}
+
+/// Prepares the second upload of a file, which must have the contents that the user has confirmed.
+fn rewind_unchanged(mut file: &File, before: &Metadata) -> io::Result<()> {
+    let now = file.metadata()?;
+    if (now.len(), now.modified()?) != (before.len(), before.modified()?) {
+        let why = "nothing was changed: the file was modified after it was compared; run the restore again";
+        return Err(io::Error::other(why));
+    }
+    file.rewind()
 }
 
 /// Refuses a large file that is no backup before it is uploaded or held in memory. Returns a reader
@@ -108,9 +123,8 @@ struct Command<'c> {
 
 impl Command<'_> {
     /// Asks the user, unless a dry run shows that nothing would be deleted.
-    fn confirm(&self, mut backup: &[u8]) -> Result<(), BackupError> {
-        let length = Some(backup.len() as u64);
-        let result = self.send(&mut backup, length, true)?;
+    fn confirm(&self, backup: &mut dyn Read, length: Option<u64>) -> Result<(), BackupError> {
+        let result = self.send(backup, length, true)?;
         if result["deleted"] == 0 {
             return Ok(());
         }
@@ -242,6 +256,15 @@ mod tests {
         let mut file = check_beginning(&backup[..], Path::new("-"), false, log).unwrap();
         file.read_to_end(&mut passed).unwrap();
         assert!(passed == backup);
+    }
+
+    #[test]
+    fn a_file_is_uploaded_again_only_if_it_is_unchanged() {
+        let file = File::open("Cargo.toml").unwrap();
+        let (before, first) = (file.metadata().unwrap(), io::read_to_string(&file).unwrap());
+        rewind_unchanged(&file, &before).unwrap();
+        assert_eq!(io::read_to_string(&file).unwrap(), first);
+        assert!(rewind_unchanged(&file, &std::fs::metadata("src/lib.rs").unwrap()).is_err());
     }
 
     #[test]

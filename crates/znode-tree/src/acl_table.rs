@@ -95,7 +95,12 @@ impl AclTable {
 
     /// How many live nodes have this list.
     pub(crate) fn nodes_with(&self, acl: &[Acl]) -> u32 {
-        self.ids.get(acl).map_or(0, |&id| self.entry(id).nodes)
+        self.ids.get(acl).map_or(0, |&id| self.nodes_of(id))
+    }
+
+    /// How many live nodes have the list with this id.
+    pub(crate) fn nodes_of(&self, id: AclId) -> u32 {
+        self.entry(id).nodes
     }
 
     /// The estimated memory of the ACLs of live nodes.

@@ -27,19 +27,12 @@ impl Digest {
     ///
     /// Source: `operations.md` §5.4.
     pub(crate) fn add(&mut self, path: &[u8], index: NodeIndex, node: &Node) {
-        if path.starts_with(b"/zookeeper/") {
+        let Some(path) = digested_path(path) else {
             return;
-        }
-        let path = if path == b"/" { &[] } else { path };
+        };
         let data = node.data.as_deref().unwrap_or_default();
         if path.len() + data.len() > COPIED_BYTES_MAX {
-            let mut fixed = [0; STAT_BYTES];
-            serialize_stat(node, &mut fixed);
-            let mut hasher = Hasher::new();
-            for part in [path, data, &fixed] {
-                hasher.update(part);
-            }
-            return self.store_hash(index, hasher.finalize());
+            return self.store_hash(index, hash_node(path, data, node));
         }
         self.buffer.extend_from_slice(path);
         self.buffer.extend_from_slice(data);
@@ -96,6 +89,22 @@ impl Digest {
         // Reuse the allocations.
         (self.buffer, self.deferred) = (buffer, deferred);
     }
+}
+
+/// The path as the digest covers it; `None` for a node that it ignores.
+pub(crate) fn digested_path(path: &[u8]) -> Option<&[u8]> {
+    (!path.starts_with(b"/zookeeper/")).then_some(if path == b"/" { &[] } else { path })
+}
+
+/// What a node with this [`digested_path`] and data adds to the digest.
+pub(crate) fn hash_node(path: &[u8], data: &[u8], node: &Node) -> u32 {
+    let mut fixed = [0; STAT_BYTES];
+    serialize_stat(node, &mut fixed);
+    let mut hasher = Hasher::new();
+    for part in [path, data, &fixed] {
+        hasher.update(part);
+    }
+    hasher.finalize()
 }
 
 /// Hashes of the nodes that are still to be hashed.

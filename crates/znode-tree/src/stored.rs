@@ -1,6 +1,7 @@
 //! Exposes the nodes' persistent fields, for export to Apache ZooKeeper's files.
 
-use crate::node::{NO_NODE, ROOT};
+use crate::node::ROOT;
+use crate::preorder::Preorder;
 use crate::{AccessList, Tree};
 use zk_types::{NodeKind, StoredStat};
 
@@ -39,11 +40,11 @@ impl Tree {
 
     /// Calls `each` with every node: the root first, parents before children.
     pub fn each_stored(&self, each: &mut dyn FnMut(StoredNode<'_>)) {
-        let mut at = ROOT;
-        while at != NO_NODE {
+        let mut walk = Preorder::new(self, ROOT, ROOT);
+        while let Some((at, path)) = walk.node() {
             let node = &self.nodes[at];
             each(StoredNode {
-                path: &self.path_of(at),
+                path,
                 data: node.data.as_deref(),
                 acl: self.acls.get(node.acl),
                 stat: StoredStat {
@@ -58,7 +59,7 @@ impl Tree {
                     pzxid: node.pzxid,
                 },
             });
-            at = self.next_in_preorder(at, ROOT);
+            walk.advance(self);
         }
     }
 }

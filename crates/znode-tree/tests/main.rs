@@ -20,6 +20,7 @@ mod reports;
 mod restoration;
 mod semantics;
 mod strategies;
+mod subtrees;
 mod support;
 
 use support::WriteOutcome;

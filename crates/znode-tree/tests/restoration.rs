@@ -377,7 +377,7 @@ fn restore_subtree_within(
     root: &str,
     limit: u64,
 ) -> Result<u64, Obstacle> {
-    let mut loader = Loader::for_backup(TreeConfig::new([5, 6]));
+    let mut loader = Loader::for_backup(TreeConfig::new([5, 6])).only(root);
     backup.begin_snapshot();
     let mut rounds = 0..1_000_000;
     while let Some(chunk) = backup.snapshot_chunk(100) {

@@ -337,6 +337,12 @@ impl Trace {
     pub fn from_bytes(bytes: &[u8]) -> Result<Trace, InvalidTrace> {
         postcard::from_bytes(bytes).map_err(|_| InvalidTrace)
     }
+
+    /// Whether a longer file that begins with these bytes may be a trace.
+    pub fn may_begin_with(beginning: &[u8]) -> bool {
+        let trace = postcard::from_bytes::<Trace>(beginning);
+        matches!(trace, Err(postcard::Error::DeserializeUnexpectedEnd))
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -2,19 +2,15 @@
 
 use std::fs;
 use std::path::Path;
-use wal::SegmentReader;
 
 /// Whether a file is the newest segment, and has only zeros or the records of an earlier use. An
 /// older segment with such contents has lost its records. Without a manifest beside it, the file
-/// may be a copy of such a segment.
-pub(super) fn is_unused_segment(path: &Path, contents: &[u8]) -> bool {
+/// may be a copy of such a segment. `stated` is the generation in its header, or `None` for zeros.
+pub(super) fn is_unused_segment(path: &Path, stated: Option<u64>) -> bool {
     let Some(own) = generation(path) else {
         return false;
     };
-    let is_blank = match SegmentReader::new(contents) {
-        Ok(reader) => reader.generation() < own,
-        Err(_) => !contents.is_empty() && contents.iter().all(|byte| *byte == 0),
-    };
+    let is_blank = stated < Some(own);
     let mut siblings = fs::read_dir(path.with_file_name("."))
         .into_iter()
         .flatten()

@@ -143,3 +143,37 @@ fn a_restore_that_leaves_no_room_for_its_marker_is_refused() {
         );
     }
 }
+
+#[test]
+fn only_the_first_batch_is_large() {
+    let mut backup = empty();
+    for count in 1..=8 {
+        let header = TxnHeader::new(SessionId(1), Zxid(count), WallTime(1));
+        let create = Txn::Create(CreateTxn {
+            path: format!("/{count}").into(),
+            data: Some([0; 1_000].into()),
+            acl: Acl::open().to_vec(),
+            kind: NodeKind::Persistent,
+            parent_cversion: -1,
+            with_stat: false,
+        });
+        backup.apply(&header, &create, &mut |_| {});
+    }
+    let limits = Limits {
+        batch_bytes: 4_000,
+        later_batch_bytes: 2_000,
+        znodes_per_read: 1,
+        ..Limits::default()
+    };
+    let mut restore = Restore::new(
+        Instant::ZERO,
+        Restoration::new(backup, "/").unwrap(),
+        limits,
+    );
+    let mut values = Vec::new();
+    while let Output::Submit(steps) = feed(&mut restore, Input::Applied) {
+        values.push(steps.iter().filter(|step| step.bytes() > 1_000).count());
+    }
+    values.retain(|count| *count > 0);
+    assert_eq!(values, [4, 2, 2]);
+}

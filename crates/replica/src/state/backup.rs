@@ -22,15 +22,15 @@ struct Body {
 }
 
 impl BackupReader {
-    /// A reader at the start of the file.
-    pub fn new(config: TreeConfig) -> BackupReader {
+    /// A reader at the start of the file, which keeps only what a restore of `subtree` needs.
+    pub fn new(config: TreeConfig, subtree: &str) -> BackupReader {
         BackupReader {
             reader: SnapshotReader::new(),
             length: 0,
             body: Body {
                 prefix: Vec::new(),
                 skipped: 0,
-                tree: Loader::for_backup(config),
+                tree: Loader::for_backup(config).only(subtree),
             },
         }
     }

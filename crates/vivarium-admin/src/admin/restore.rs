@@ -110,7 +110,7 @@ async fn prepare(
             .filter(|it| it.f_blocks > 0);
         let spool_max = volume.map_or(u64::MAX, |it| it.f_bavail.saturating_mul(it.f_frsize) / 2);
         let mut upload = Upload(receiver, Bytes::new());
-        let backup = spool_backup(&mut upload, spool, (memory.free, spool_max))?;
+        let backup = spool_backup(&mut upload, &subtree, spool, (memory.free, spool_max))?;
         // The tree grows while this server still holds the backup.
         let beside = memory
             .tree

@@ -57,6 +57,25 @@ async fn the_super_user_does_not_wait_behind_a_long_view() {
 }
 
 #[tokio::test]
+async fn the_super_user_pauses_only_while_there_is_a_session() {
+    use std::io::{Read, Write};
+    let (server, hosted, _home) = start().await;
+    let pauses = async || {
+        server.query_privileged(long).await.unwrap();
+        *server.0.privileged.next_start.lock().await > server.0.clock.now()
+    };
+    assert!(!pauses().await);
+    let mut client = std::net::TcpStream::connect(hosted.client_address()).unwrap();
+    // A connect request for a session of 16 s, with a password of 16 zeros.
+    let mut request = [0; 48];
+    (request[3], request[18], request[31]) = (44, 0x40, 16);
+    client.write_all(&request).unwrap();
+    client.read_exact(&mut [0; 4]).unwrap();
+    assert!(pauses().await);
+    hosted.stop().await.unwrap();
+}
+
+#[tokio::test]
 async fn a_brief_query_that_was_descheduled_causes_only_a_short_pause() {
     let (server, hosted, _home) = start().await;
     server.query_briefly(long).await.unwrap();

@@ -2,7 +2,7 @@
 
 use crate::node::{kind_of_owner, owner_of_kind};
 use alloc::boxed::Box;
-use alloc::vec::Vec;
+use alloc::sync::Arc;
 use serde::{Deserialize, Serialize};
 use zk_types::{Acl, Bytes, NodeKind, Zxid};
 
@@ -23,7 +23,7 @@ pub enum RestoreStep {
 pub struct RestoredNode {
     pub(crate) path: Box<str>,
     pub(super) data: Option<Blob>,
-    pub(crate) acl: Vec<Acl>,
+    pub(crate) acl: Arc<[Acl]>,
     /// The kind, as Apache encodes it.
     pub(super) owner: i64,
     pub(crate) version: i32,
@@ -36,8 +36,8 @@ pub struct RestoredNode {
 pub(super) struct Blob(#[serde(with = "zk_types::blob")] pub(super) Bytes);
 
 impl RestoredNode {
-    pub(crate) fn data(&self) -> Option<&[u8]> {
-        self.data.as_ref().map(|Blob(bytes)| &**bytes)
+    pub(crate) fn data(&self) -> Option<&Bytes> {
+        self.data.as_ref().map(|Blob(bytes)| bytes)
     }
 
     pub(crate) fn kind(&self) -> NodeKind {
@@ -51,7 +51,7 @@ impl RestoreStep {
         RestoreStep::Put(RestoredNode {
             path: Box::from(path),
             data: Some(Blob(Bytes::from(&[][..]))),
-            acl: acl.to_vec(),
+            acl: acl.into(),
             owner: owner_of_kind(NodeKind::Persistent),
             version: 0,
             aversion: 0,
@@ -67,7 +67,7 @@ impl RestoreStep {
                 RestoreStep::ContinueAfter(_) => 0,
                 RestoreStep::Put(node) => {
                     let acl = node.acl.iter().map(|acl| acl.scheme.len() + acl.id.len());
-                    node.path.len() + node.data().map_or(0, <[u8]>::len) + acl.sum::<usize>()
+                    node.path.len() + node.data().map_or(0, |it| it.len()) + acl.sum::<usize>()
                 }
             }
     }

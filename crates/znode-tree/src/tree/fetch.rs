@@ -22,14 +22,41 @@ impl Tree {
                 count += usize::from(hash.is_some());
                 hash.unwrap_or_default()
             });
-            let candidate = hashes.map(|hash| self.index.candidate(hash).unwrap_or_default());
-            let candidate = &candidate[..count];
-            fetch_nodes(&self.nodes, candidate);
-            fetch_data(&self.nodes, candidate.iter().copied());
+            self.fetch_hashed(&hashes[..count]);
             if count < BATCH {
                 return;
             }
         }
+    }
+}
+
+impl Tree {
+    /// Finds the nodes of up to [`BATCH`] paths, with overlapping cache misses.
+    pub(crate) fn find_batch<'a>(
+        &self,
+        paths: impl Iterator<Item = &'a str> + Clone,
+    ) -> [Option<NodeIndex>; BATCH] {
+        let (mut hashes, mut found, mut count) = ([0; BATCH], [None; BATCH], 0);
+        for path in paths.clone() {
+            hashes[count] = self.hash(path);
+            count += 1;
+        }
+        self.fetch_hashed(&hashes[..count]);
+        for ((found, path), hash) in found.iter_mut().zip(paths).zip(hashes) {
+            *found = self.find_hashed(path, hash);
+        }
+        found
+    }
+
+    #[inline]
+    fn fetch_hashed(&self, hashes: &[u32]) {
+        let mut candidates = [0; BATCH];
+        for (candidate, hash) in candidates.iter_mut().zip(hashes) {
+            *candidate = self.index.candidate(*hash).unwrap_or_default();
+        }
+        let candidates = &candidates[..hashes.len()];
+        fetch_nodes(&self.nodes, candidates);
+        fetch_data(&self.nodes, candidates.iter().copied());
     }
 }
 

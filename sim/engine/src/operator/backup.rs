@@ -128,7 +128,9 @@ impl Operator {
             self.abandon_restore(first.plan, "a second restore replaces it", cx);
         }
         (plan.server, plan.ledger_start) = (server, cx.ensemble.oracles.ledger.entries().len());
-        let Ok(mut restoration) = Restoration::new(spooled(&plan.backup), &plan.subtree) else {
+        let Ok(mut restoration) =
+            Restoration::new(spooled(&plan.backup, &plan.subtree), &plan.subtree)
+        else {
             return backup_oracle::check_not_restorable(&plan.backup, &plan.subtree);
         };
         if plan.target != plan.subtree {
@@ -359,8 +361,9 @@ impl Operator {
 }
 
 /// A backup as the admin port holds it.
-fn spooled(backup: &Tree) -> Backup {
-    let (mut tree, mut loader) = (backup.clone(), Loader::for_backup(TreeConfig::new([1, 2])));
+fn spooled(backup: &Tree, subtree: &str) -> Backup {
+    let mut loader = Loader::for_backup(TreeConfig::new([1, 2])).only(subtree);
+    let mut tree = backup.clone();
     tree.begin_snapshot();
     let mut bound = Bound::default();
     while let Some(chunk) = tree.snapshot_chunk(4_096) {

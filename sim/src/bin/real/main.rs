@@ -120,8 +120,9 @@ fn warnings(scenario: &Scenario) -> impl Iterator<Item = &'static str> {
 fn run(arguments: &Arguments, scenario: Option<&Scenario>) -> Result<Verdict, String> {
     let Some(launcher) = &arguments.launcher else {
         let name = arguments.file().display();
-        let evidence: Evidence =
-            serde_json::from_str(&text(arguments)?).map_err(|error| format!("{name}: {error}"))?;
+        let file = fs::File::open(arguments.file()).map_err(|error| format!("{name}: {error}"))?;
+        let evidence = serde_json::from_reader(std::io::BufReader::new(file));
+        let evidence: Evidence = evidence.map_err(|error| format!("{name}: {error}"))?;
         return Ok(print_finding(arguments, &check(&evidence), &[]));
     };
     let plan = plan(arguments, scenario)?;
@@ -144,11 +145,6 @@ fn run(arguments: &Arguments, scenario: Option<&Scenario>) -> Result<Verdict, St
         finding.violation = Some((failure.rule.to_string(), failure.seen));
     }
     Ok(print_finding(arguments, &finding, &milder))
-}
-
-fn text(arguments: &Arguments) -> Result<String, String> {
-    let name = arguments.file().display();
-    fs::read_to_string(arguments.file()).map_err(|error| format!("{name}: {error}"))
 }
 
 fn plan(arguments: &Arguments, scenario: Option<&Scenario>) -> Result<Plan, String> {

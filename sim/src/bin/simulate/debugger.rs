@@ -10,7 +10,6 @@ use serde_json::json;
 use sim::Tracing;
 use sim::replay::{HELP, Replay};
 use sim::trace::Trace;
-use std::fs;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -58,7 +57,8 @@ pub(crate) fn run(options: &Options) -> ExitCode {
 fn load(options: &Options) -> Result<Option<Trace>, String> {
     if let Some(file) = &options.trace {
         let failed = |error: String| format!("cannot read {}: {error}", file.display());
-        let bytes = fs::read(file).map_err(|error| failed(error.to_string()))?;
+        let bytes = text_file::read_if(file, Trace::may_begin_with)
+            .map_err(|error| failed(error.to_string()))?;
         let trace = Trace::from_bytes(&bytes).map_err(|error| failed(error.to_string()))?;
         if trace.header.is_bare() {
             eprintln!("Note: this is a {}.", trace.header.title());

@@ -2,7 +2,7 @@
 //! tree.
 
 use crate::Tree;
-use crate::node::NodeIndex;
+use crate::node::{NO_NODE, NodeIndex};
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -35,10 +35,33 @@ impl Spool for Vec<u8> {
 /// The place of a node's value in the spool.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Spooled {
-    pub(crate) node: NodeIndex,
     pub(crate) length: u32,
     pub(crate) offset: u64,
     pub(crate) hash: (u64, u64),
+}
+
+impl Spooled {
+    fn end(self) -> u64 {
+        self.offset + u64::from(self.length)
+    }
+}
+
+/// The spooled values of a tree's nodes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct SpooledValues {
+    /// For each node, an index into `values`, or [`NO_NODE`].
+    indexes: Vec<NodeIndex>,
+    values: Vec<Spooled>,
+}
+
+impl SpooledValues {
+    /// Nodes must ascend.
+    pub(crate) fn push(&mut self, node: NodeIndex, value: Spooled) {
+        let index = NodeIndex::try_from(self.values.len()).expect("a node has one value");
+        self.indexes.resize(node as usize, NO_NODE);
+        self.indexes.push(index);
+        self.values.push(value);
+    }
 }
 
 /// Server only: the znodes of a backup, for a [`crate::Restoration`].
@@ -46,8 +69,7 @@ pub(crate) struct Spooled {
 pub struct Backup {
     /// A node with a spooled value has no data here.
     pub(crate) tree: Tree,
-    /// In the order of the nodes.
-    pub(crate) spooled: Vec<Spooled>,
+    pub(crate) spooled: SpooledValues,
     pub(crate) spool: Arc<dyn Spool>,
     pub(crate) memory_bytes: u64,
 }
@@ -57,7 +79,7 @@ impl From<Tree> for Backup {
         Backup {
             memory_bytes: tree.memory_bytes(),
             tree,
-            spooled: Vec::new(),
+            spooled: SpooledValues::default(),
             spool: Arc::new(Vec::new()),
         }
     }
@@ -70,8 +92,8 @@ impl Backup {
     }
 
     pub(crate) fn spooled(&self, node: NodeIndex) -> Option<Spooled> {
-        let at = self.spooled.binary_search_by_key(&node, |it| it.node);
-        Some(self.spooled[at.ok()?])
+        let index = *self.spooled.indexes.get(node as usize)?;
+        self.spooled.values.get(index as usize).copied()
     }
 
     pub(crate) fn data_length(&self, node: NodeIndex) -> usize {
@@ -90,15 +112,42 @@ impl Backup {
         }
     }
 
-    pub(crate) fn load(&self, spooled: Spooled) -> Result<Bytes, String> {
-        let mut value = alloc::vec![0; spooled.length as usize];
-        self.spool.read(spooled.offset, &mut value)?;
-        if hash(&self.tree, &value) != spooled.hash {
-            return Err("the temporary copy of the backup is corrupt; check the disk".into());
+    /// Passes each value to `each`, with its key. Values that lie close together are read at once.
+    pub(crate) fn load(
+        &self,
+        mut wanted: Vec<(usize, Spooled)>,
+        mut each: impl FnMut(usize, Bytes),
+    ) -> Result<(), String> {
+        wanted.sort_unstable_by_key(|(_, it)| it.offset);
+        let is_close = |(_, one): &(usize, Spooled), (_, next): &(usize, Spooled)| {
+            next.offset <= one.end() + GAP_BYTES_MAX
+                && one.offset / READ_BYTES == next.offset / READ_BYTES
+        };
+        let mut buffer = Vec::new();
+        for run in wanted.chunk_by(is_close) {
+            let (start, end) = (run[0].1.offset, run[run.len() - 1].1.end());
+            let within = |offset| usize::try_from(offset - start).expect("a run is short");
+            buffer.resize(within(end), 0);
+            self.spool.read(start, &mut buffer)?;
+            for &(key, spooled) in run {
+                let value = &buffer[within(spooled.offset)..within(spooled.end())];
+                if hash(&self.tree, value) != spooled.hash {
+                    return Err(
+                        "the temporary copy of the backup is corrupt; check the disk".into(),
+                    );
+                }
+                each(key, Bytes::from(value));
+            }
         }
-        Ok(value.into())
+        Ok(())
     }
 }
+
+/// Reading this many unwanted bytes costs less than another system call.
+const GAP_BYTES_MAX: u64 = 4 << 10;
+
+/// The values of one read begin within this many bytes.
+const READ_BYTES: u64 = 256 << 10;
 
 /// The key is secret, so no client can craft a value that a restore mistakes for the backup's.
 pub(crate) fn hash(tree: &Tree, value: &[u8]) -> (u64, u64) {

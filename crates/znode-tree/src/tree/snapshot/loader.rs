@@ -1,12 +1,14 @@
 //! Loads a tree from a snapshot, which may be arbitrarily corrupt.
 
-use super::backup::{self, Backup, SPOOLED_BYTES_MIN, Spool, Spooled};
+use super::backup::{self, Backup, SPOOLED_BYTES_MIN, Spool, Spooled, SpooledValues};
 use super::damage::{Damage, LoadError};
 use super::linking::Linker;
 use super::node_record::{self, NodeRecord};
+use super::pruning::{Held, Pruner, Verdict};
 use super::record::{FORMAT, PREFIX_BYTES, RECORD_BYTES_MAX, Record};
 use crate::TreeConfig;
-use crate::node::{NO_NODE, Node, ROOT, kind_of_owner};
+use crate::footprint::acl_bytes;
+use crate::node::{NO_NODE, Node, NodeIndex, ROOT, kind_of_owner};
 use crate::tree::Tree;
 use crate::usage::Usage;
 use alloc::boxed::Box;
@@ -29,7 +31,12 @@ pub struct Loader {
     partial: Vec<u8>,
     phase: Phase,
     header: Header,
+    /// The number of node records so far, and the lowest slot that the next one may have.
+    nodes: u64,
+    next_slot: u64,
     linker: Linker,
+    /// Set if only a subtree is wanted.
+    pruner: Option<Pruner>,
     acls: BTreeMap<u32, u32>,
     quotas: Vec<(Box<str>, Usage)>,
     failed: Option<LoadError>,
@@ -42,31 +49,30 @@ const LOADED_NODE_BYTES: usize = 144;
 
 #[derive(Clone, Debug, Default)]
 struct Spooling {
-    values: Vec<Spooled>,
+    values: SpooledValues,
     untaken: Vec<u8>,
     length: u64,
-    /// The nodes, with their names and short values.
+    /// The ACLs, and the nodes with their names and short values.
     memory_bytes: usize,
 }
 
 impl Spooling {
-    /// Moves a node's value to the spool, or else returns it.
-    fn add<'r>(&mut self, tree: &Tree, record: &NodeRecord<'r>) -> Option<&'r [u8]> {
+    /// Counts a node, and moves its value to the spool unless that is short.
+    fn add(&mut self, tree: &Tree, record: &NodeRecord<'_>) -> Option<Spooled> {
         self.memory_bytes += LOADED_NODE_BYTES + record.name.len();
         let value = record.data?;
         self.memory_bytes += value.len().min(SPOOLED_BYTES_MIN);
         if value.len() < SPOOLED_BYTES_MIN {
-            return Some(value);
+            return None;
         }
-        self.values.push(Spooled {
-            node: tree.nodes.slots(),
+        let spooled = Spooled {
             length: u32::try_from(value.len()).expect("a record's length is bounded"),
             offset: self.length,
             hash: backup::hash(tree, value),
-        });
+        };
         self.length += value.len() as u64;
         self.untaken.extend_from_slice(value);
-        None
+        Some(spooled)
     }
 }
 
@@ -95,7 +101,10 @@ impl Loader {
             partial: Vec::new(),
             phase: Phase::BeforeHead,
             header: Header::default(),
+            nodes: 0,
+            next_slot: 0,
             linker: Linker::default(),
+            pruner: None,
             acls: BTreeMap::new(),
             quotas: Vec::new(),
             failed: None,
@@ -112,6 +121,21 @@ impl Loader {
         }
     }
 
+    /// Server only: keeps only the subtree at `path`, its ancestors and `/zookeeper`. The other nodes
+    /// are checked all the same. The tree's counters and digest, and the ancestors' numbers of
+    /// children, cover only what is kept.
+    ///
+    /// # Panics
+    /// If bytes were pushed already.
+    #[must_use]
+    pub fn only(self, path: &str) -> Self {
+        assert_eq!(self.phase, Phase::BeforeHead, "no node was loaded yet");
+        Loader {
+            pruner: (path != "/").then(|| Pruner::new(path)),
+            ..self
+        }
+    }
+
     /// The bytes to append to the backup's [`Spool`].
     pub fn take_spooled(&mut self) -> Vec<u8> {
         let untaken = self.spooling.as_mut().map(|it| &mut it.untaken);
@@ -121,7 +145,7 @@ impl Loader {
     /// The estimated memory of a backup so far, in bytes.
     pub fn backup_bytes(&self) -> u64 {
         let nodes = self.spooling.as_ref().map_or(0, |it| it.memory_bytes);
-        (nodes + self.tree.acls.bytes() + self.partial.len()) as u64
+        (nodes + self.pruner.as_ref().map_or(0, Pruner::bytes) + self.partial.len()) as u64
     }
 
     /// The backup, once all bytes were pushed, and all spooled bytes were appended to `spool`.
@@ -258,6 +282,9 @@ impl Loader {
     /// The loader holds a reference to every ACL until the end, so no list is freed.
     fn load_acl(&mut self, id: u32, entries: &[Acl]) -> Result<(), Damage> {
         let interned = self.tree.acls.intern(entries);
+        if let Some(spooling) = &mut self.spooling {
+            spooling.memory_bytes += acl_bytes(self.tree.acls.get(interned));
+        }
         match self.acls.insert(id, interned) {
             None => Ok(()),
             Some(_) => Err(Damage::AclId),
@@ -265,30 +292,31 @@ impl Loader {
     }
 
     fn load_node(&mut self, record: &NodeRecord<'_>) -> Result<(), Damage> {
-        if self.tree.nodes.slots() == 0 {
+        if self.nodes == 0 {
             if record.index != ROOT || record.parent != NO_NODE || !record.name.is_empty() {
                 return Err(Damage::Order);
             }
         } else {
-            if !self.linker.is_in_order(record.index) {
+            if u64::from(record.index) < self.next_slot {
                 return Err(Damage::Order);
             }
             if !ZnodePath::is_name(record.name) {
                 return Err(Damage::Name);
             }
         }
-        if let NodeKind::Ttl(0) = kind_of_owner(record.owner) {
-            return Err(Damage::Kind);
+        (self.nodes, self.next_slot) = (self.nodes + 1, u64::from(record.index) + 1);
+        match kind_of_owner(record.owner) {
+            NodeKind::Ttl(0) => return Err(Damage::Kind),
+            NodeKind::Ephemeral(_) if record.children > 0 => return Err(Damage::Children),
+            NodeKind::Persistent
+            | NodeKind::Ephemeral(_)
+            | NodeKind::Container
+            | NodeKind::Ttl(_) => {}
         }
         let acl = *self.acls.get(&record.acl).ok_or(Damage::AclId)?;
-        self.tree.acls.retain(acl);
-        let data = match &mut self.spooling {
-            Some(spooling) => spooling.add(&self.tree, record),
-            None => record.data,
-        };
-        let node = Node {
+        let mut node = Node {
             name: SmolStr::new(record.name),
-            data: data.map(Bytes::from).into(),
+            data: None.into(),
             czxid: record.czxid,
             mzxid: record.mzxid,
             pzxid: record.pzxid,
@@ -306,16 +334,80 @@ impl Loader {
             acl,
             path_hash: 0,
         };
-        self.linker.push(&mut self.tree, record.index, node)
+        if self.pruner.is_none() {
+            let spooled = self.store_value(record, &mut node);
+            return self.keep(record.index, (node, spooled));
+        }
+        let verdict = self.judge(record.index, &mut node, record.data)?;
+        if verdict != Verdict::Drop {
+            let spooled = self.store_value(record, &mut node);
+            self.follow(verdict, record.index, (node, spooled))?;
+        }
+        while let Some((slot, (mut node, spooled))) = self.pruner.as_mut().and_then(Pruner::release)
+        {
+            let data = node.data.clone();
+            let verdict = self.judge(slot, &mut node, data.as_deref())?;
+            self.follow(verdict, slot, (node, spooled))?;
+        }
+        Ok(())
+    }
+
+    /// Puts the record's value in the node, or else in the spool.
+    #[inline]
+    fn store_value(&mut self, record: &NodeRecord<'_>, node: &mut Node) -> Option<Spooled> {
+        let spooled = self
+            .spooling
+            .as_mut()
+            .and_then(|it| it.add(&self.tree, record));
+        if spooled.is_none() {
+            node.data = record.data.map(Bytes::from).into();
+        }
+        spooled
+    }
+
+    #[inline]
+    fn keep(&mut self, slot: NodeIndex, (node, spooled): Held) -> Result<(), Damage> {
+        if let Some((spooling, spooled)) = self.spooling.as_mut().zip(spooled) {
+            spooling.values.push(self.tree.nodes.slots(), spooled);
+        }
+        self.tree.acls.retain(node.acl);
+        self.linker.push(&mut self.tree, slot, node)
+    }
+
+    fn judge(
+        &mut self,
+        slot: NodeIndex,
+        node: &mut Node,
+        data: Option<&[u8]>,
+    ) -> Result<Verdict, Damage> {
+        let pruner = self.pruner.as_mut().expect("only a subtree is wanted");
+        let digested = self.spooling.is_none().then(|| data.unwrap_or_default());
+        pruner.judge(&self.tree, (slot, node), digested)
+    }
+
+    fn follow(&mut self, verdict: Verdict, slot: NodeIndex, held: Held) -> Result<(), Damage> {
+        match verdict {
+            Verdict::Keep => return self.keep(self.tree.nodes.slots(), held),
+            Verdict::Hold => self
+                .pruner
+                .as_mut()
+                .expect("it gave the verdict")
+                .hold(slot, held),
+            Verdict::Drop => {}
+        }
+        Ok(())
     }
 
     fn complete(&mut self) -> Result<(), Damage> {
         if self.phase != Phase::Ended || !self.partial.is_empty() {
             return Err(Damage::Incomplete);
         }
-        let nodes = u64::from(self.tree.nodes.slots());
-        if nodes == 0 || nodes != self.header.nodes {
+        if self.nodes == 0 || self.nodes != self.header.nodes {
             return Err(Damage::NodeCount);
+        }
+        let whole_digest = self.pruner.take().map(Pruner::finish).transpose()?;
+        if whole_digest.is_some() {
+            self.linker.excuse_missing_children();
         }
         core::mem::take(&mut self.linker).finish(&mut self.tree)?;
         for &interned in self.acls.values() {
@@ -324,7 +416,7 @@ impl Loader {
         // The digest and the quotas depend on the values.
         if self.spooling.is_some() {
             self.quotas.clear();
-        } else if self.tree.digest() != self.header.digest {
+        } else if whole_digest.unwrap_or_else(|| self.tree.digest()) != self.header.digest {
             return Err(Damage::Digest);
         }
         for path in ["/zookeeper", "/zookeeper/quota", "/zookeeper/config"] {

@@ -14,7 +14,7 @@ use zk_types::{Acl, Perms, WallTime, Zxid};
 /// A node's slot, its parent's slot, its name and its child count.
 type NodeSpec = (NodeIndex, NodeIndex, &'static str, u32);
 
-fn load(nodes: &[NodeSpec]) -> Result<Tree, Damage> {
+fn load(nodes: &[NodeSpec], subtree: &str) -> Result<Tree, Damage> {
     let mut bytes = Vec::new();
     let head = Record::Head {
         format: FORMAT,
@@ -46,7 +46,7 @@ fn load(nodes: &[NodeSpec]) -> Result<Tree, Damage> {
         node.append(&mut bytes);
     }
     record::append(&mut bytes, &Record::End);
-    let mut loader = Loader::new(TreeConfig::new([1, 2]));
+    let mut loader = Loader::new(TreeConfig::new([1, 2])).only(subtree);
     let loaded = loader.push(&bytes).and_then(|()| loader.finish());
     loaded.map_err(|error| error.damage)
 }
@@ -94,6 +94,15 @@ fn parent_links_are_resolved_or_the_error_is_reported() {
         ),
     ];
     for (nodes, damage) in cases {
-        assert_eq!(load(nodes).map(|_| ()), Err(damage), "{nodes:?}");
+        assert_eq!(load(nodes, "/").map(|_| ()), Err(damage), "{nodes:?}");
+        for subtree in ["/a", "/p/x", "/none"] {
+            let found = load(nodes, subtree).expect_err("the digest is wrong");
+            // A parent that was dropped looks like one that is missing.
+            let is_link = matches!(damage, Damage::Cycle | Damage::Children);
+            assert!(
+                found == damage || is_link && found == Damage::Parent,
+                "{nodes:?}: {found:?}"
+            );
+        }
     }
 }
