@@ -77,6 +77,7 @@ fn seeds_let_other_work_meet_a_held_task() {
     let mut unreached = vec![
         "snapshot-loses-a-deleted-znode",
         "transfer-resumes",
+        "transfer-fills-the-largest-window",
         "snapshot-begins-during-an-install",
     ];
     let are_reached = seeds_of("held tasks").take(40).any(|seed| {

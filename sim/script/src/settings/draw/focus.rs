@@ -404,7 +404,11 @@ fn lengthen_tasks(settings: &mut Settings) {
     let work = &mut settings.work;
     (work.recipes.percent, work.recipes.known) = (70, vec![Pattern::Contention]);
     (work.paths, work.long) = (6 + work.paths % 6, work.long.min(1));
-    settings.chunk_bytes = 48 + settings.chunk_bytes % 64;
+    settings.chunk_bytes = match settings.tick / 1_000 % 3 {
+        // Enough chunks for the largest window of a transfer.
+        0 => 4 + settings.chunk_bytes % 4,
+        _ => 48 + settings.chunk_bytes % 64,
+    };
     settings.snapshot_txns = 8 + settings.snapshot_txns % 32;
     settings.window_bytes_max = settings.window_bytes_max.min(600);
     settings.segment_bytes = 4_096;
