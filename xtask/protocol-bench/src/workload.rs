@@ -4,7 +4,9 @@ use rustix::time::{ClockId, clock_gettime};
 use std::time::Duration;
 
 pub(crate) const NODES: usize = 3;
-pub(crate) const COMMAND: &[u8] = &[b'x'; 100];
+/// A key of 16 bytes, and a value of 84.
+pub(crate) const COMMAND: &[u8] =
+    br#"/jobs/7f3a9c21e4{"owner":"worker-17","state":"running","attempt":3,"lease":"9b1de0c4","due":1798761}"#;
 /// How many applied commands a node keeps in memory. It is openraft's default, and affects cache
 /// misses.
 pub(crate) const LOG_COMMANDS: usize = 5_000;
