@@ -30,7 +30,6 @@ pub(crate) use passwords::Passwords;
 
 use crate::api::{Config, ConnId};
 use crate::budget::MemoryBudget;
-use crate::deadline::earliest;
 use crate::io::Output;
 use crate::kerberos::KerberosToken;
 use crate::messages::Scope;
@@ -284,7 +283,7 @@ impl Clients {
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let is_open = self.mode() == Mode::Open;
-        earliest(&[
+        Instant::earliest(&[
             self.connections.next_deadline(),
             self.admission.next_deadline(),
             self.spare.next_deadline(),

@@ -4,7 +4,6 @@
 mod subtrees;
 
 use crate::addresses::PortRole;
-use crate::deadline::earliest;
 use crate::report::OrderCounts;
 use crate::settings::Settings;
 use alloc::collections::BTreeMap;
@@ -108,7 +107,7 @@ impl Monitor {
             return shortage;
         }
         let top = self.top_run.as_ref().and_then(|(_, it)| it.next_deadline());
-        earliest(&[shortage, top, Some(self.interval_ends)])
+        Instant::earliest(&[shortage, top, Some(self.interval_ends)])
     }
 
     /// Continues the surveys, and returns whether that of `top` has a new result.

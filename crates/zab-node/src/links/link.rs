@@ -2,6 +2,7 @@
 
 use super::effect::PeerPort;
 use super::hints::Exchange;
+use alloc::vec::Vec;
 use quorum_proto::Decoder;
 use zab_core::{HistoryId, LinkId};
 use zk_types::{Instant, ServerId, VectoredBytes};
@@ -100,5 +101,30 @@ impl Link {
             | Purpose::Inquiry { .. }
             | Purpose::AddressCheck { .. } => false,
         }
+    }
+}
+
+/// A few links, in descending order. It is filled and emptied in every batch, which takes a
+/// `BTreeSet` several times as long.
+#[derive(Clone, Default)]
+pub(super) struct LinkSet(Vec<LinkId>);
+
+impl LinkSet {
+    pub(super) fn insert(&mut self, id: LinkId) {
+        if let Err(at) = self.0.binary_search_by(|it| id.cmp(it)) {
+            self.0.insert(at, id);
+        }
+    }
+
+    pub(super) fn remove(&mut self, id: LinkId) {
+        self.0.retain(|it| *it != id);
+    }
+
+    pub(super) fn contains(&self, id: LinkId) -> bool {
+        self.0.contains(&id)
+    }
+
+    pub(super) fn pop_first(&mut self) -> Option<LinkId> {
+        self.0.pop()
     }
 }

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use serde::{Deserialize, Serialize};
 use sim_core::internal::SimDisk;
 use sim_core::{Cluster, Outcome, ms, proptest};
-use zab_node::{Context, Input, Instant, Node, Output, StateMachine};
+use zab_node::{Context, Input, Instant, Node, Output, RequestError, RequestId, StateMachine};
 
 /// Records the fencing token of each command, and replies with the command.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -37,6 +37,48 @@ fn only_small_commands_share_a_record() {
         assert_eq!(records_for(count, length, &mut node, &mut disk), records);
     }
     assert_eq!(node.state().0.len(), 57);
+}
+
+/// Submits commands of this length with `SubmitOnce`, and returns how many the node accepts.
+fn accepted(count: u64, length: usize, node: &mut Node<Tokens>, disk: &mut SimDisk) -> u64 {
+    for id in (0..count).map(RequestId) {
+        let command = "x".repeat(length);
+        node.step(Instant::ZERO, Input::SubmitOnce { id, command });
+    }
+    let mut busy = 0;
+    while let Some(output) = node.poll() {
+        let Output::Failed { error, .. } = output else {
+            panic!("nothing else happens within the batch");
+        };
+        assert_eq!(error, RequestError::Busy);
+        busy += 1;
+    }
+    let applied = node.state().0.len();
+    run(node, disk);
+    assert_eq!((node.state().0.len() - applied) as u64, count - busy);
+    count - busy
+}
+
+#[test]
+fn commands_that_are_submitted_once_share_records_too() {
+    let mut disk = SimDisk::default();
+    let mut node = start::<Tokens>(settings(1), &mut disk);
+    for (count, length, records) in [(50, 100, 1), (4, 3_000, 2), (3, 9_000, 3)] {
+        let before = node.summary().last;
+        assert_eq!(accepted(count, length, &mut node, &mut disk), count);
+        assert_eq!(node.summary().last.0 - before.0, records);
+    }
+}
+
+#[test]
+fn decoded_copies_count_towards_the_limit_on_requests() {
+    let (mut disk, mut settings) = (SimDisk::default(), settings(1));
+    settings.request_bytes_max = 100_000;
+    let mut node = start::<Tokens>(settings, &mut disk);
+    // Only a command below 8 KiB has a copy. Each round needs all the room of the one before.
+    for (length, count) in [(5_000, 10), (10_000, 10), (5_000, 10), (1_000, 50)] {
+        assert_eq!(accepted(100, length, &mut node, &mut disk), count);
+    }
 }
 
 #[test]
