@@ -1,5 +1,5 @@
 // Command etcd-load is `load drive` for etcd: it takes the same options, uses the same keys and
-// values, and prints the same JSON. `cargo xtask bench` builds and runs it.
+// value sizes, and prints the same JSON. `cargo xtask bench` builds and runs it.
 package main
 
 import (
@@ -66,7 +66,11 @@ func main() {
 	// This fails only if a shell started the program, and then it does not matter.
 	_, _ = unix.Setsid()
 
-	value := strings.Repeat("x", *valueBytes)
+	data := make([]byte, *valueBytes)
+	for index := range data {
+		data[index] = byte(rand.Uint32())
+	}
+	value := string(data)
 	put := func(ctx context.Context, client *clientv3.Client, key string) error {
 		_, err := client.Put(ctx, key, value)
 		return err

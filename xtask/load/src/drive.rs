@@ -144,7 +144,7 @@ impl<'o> Load<'o> {
             options,
             poll,
             clients,
-            value: vec![b'x'; options.value],
+            value: work::value(options.value),
             rng: Cell::new(work::SEED),
             stats: Stats::new()?,
             refills_pipelines: false,

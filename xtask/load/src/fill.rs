@@ -50,7 +50,7 @@ pub(crate) struct Options {
 /// Creates the znodes, and prints the last one and the zxid that created it.
 pub(crate) fn znodes(options: &Options) -> Result<()> {
     let shape = options.shape;
-    let value = vec![b'x'; shape.value_bytes()];
+    let value = work::value(shape.value_bytes());
     let mut pipeline = Pipeline::connect(options.servers[0], 1)?;
     let mut paths = (options.from..options.to)
         .flat_map(|number| {

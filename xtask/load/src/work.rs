@@ -1,5 +1,7 @@
 //! The request mix of a load, the paths that it uses, and the encoding of its requests.
 
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::{Rng, SeedableRng};
 use std::cell::Cell;
 use std::str::FromStr;
 use xtask::codec::{Frame, opcode};
@@ -78,6 +80,13 @@ impl Mix {
 pub(crate) const CHILDREN: u32 = 100;
 const SETS_PER_MULTI: u32 = 10;
 pub(crate) const ROOT: &str = "/load";
+
+/// A znode's data, without a pattern.
+pub(crate) fn value(bytes: usize) -> Vec<u8> {
+    let mut value = vec![0; bytes];
+    ChaCha8Rng::seed_from_u64(0).fill_bytes(&mut value);
+    value
+}
 
 /// The path of a znode with `value` bytes of data. The path includes that size, so that the
 /// stateless floor server can recover it and loads with other sizes use other znodes.

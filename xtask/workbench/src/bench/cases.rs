@@ -19,3 +19,13 @@ pub(super) mod tls;
 mod tree;
 pub(super) mod watches;
 pub(super) mod znodes;
+
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::{Rng, SeedableRng};
+
+/// A znode's value that no server, link or file system can compress.
+fn random_value(seed: u64, bytes: usize) -> Vec<u8> {
+    let mut value = vec![0; bytes];
+    ChaCha8Rng::seed_from_u64(seed).fill_bytes(&mut value);
+    value
+}

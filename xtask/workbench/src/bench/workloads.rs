@@ -350,7 +350,7 @@ fn distant_servers() -> [Case; 2] {
             distance::catch_up,
         )
         .headline(&[CatchUp])
-        .goals(&[AtMost(CatchUp, 4_000.0)]),
+        .goals(&[AtMost(CatchUp, 2_500.0)]),
     ]
 }
 
@@ -423,7 +423,8 @@ fn logs() -> [Case; 3] {
         )
         .group(Group::Library)
         .headline(&[Throughput])
-        .goals(&[Better(Okaywal, Throughput, 1.0)])
+        // Both logs wait for the same syncs, and a bare write and sync is under 10% faster.
+        .goals(&[Better(Okaywal, Throughput, 0.9)])
     })
 }
 

@@ -1,6 +1,6 @@
 //! Benchmarks of three servers that are far apart, with clients beside their server.
 
-use super::znodes;
+use super::{random_value, znodes};
 use crate::bench::Bench;
 use crate::bench::case::Trial;
 use crate::bench::cluster::{Cluster, LINES};
@@ -21,13 +21,14 @@ const WRITES_PER_ROUND: usize = 9;
 
 /// The median latency of single writes at a follower.
 pub(in crate::bench) fn write(bench: &Bench, product: Product) -> Result<Trial<'_>> {
-    const VALUE: &[u8] = &[0; 100];
-    with_distant_servers(bench, product, VALUE, |ensemble| {
+    const VALUE_BYTES: usize = 100;
+    with_distant_servers(bench, product, VALUE_BYTES, |ensemble| {
+        let value = random_value(0, VALUE_BYTES);
         let mut zk = connect_to_follower(ensemble)?;
         let mut microseconds = Vec::new();
         for _ in 0..WRITES_PER_ROUND {
             let start = Instant::now();
-            zk.send_set("/1", VALUE)?;
+            zk.send_set("/1", &value)?;
             zk.await_reply(zk.last_xid())?;
             microseconds.push(start.elapsed().as_secs_f64() * 1e6);
         }
@@ -38,14 +39,14 @@ pub(in crate::bench) fn write(bench: &Bench, product: Product) -> Result<Trial<'
 
 /// The time until a follower that lost its disk serves 100 MB of znodes.
 pub(in crate::bench) fn catch_up(bench: &Bench, product: Product) -> Result<Trial<'_>> {
-    with_distant_servers(bench, product, &[0; 10_000], znodes::replace_follower)
+    with_distant_servers(bench, product, 10_000, znodes::replace_follower)
 }
 
-/// Starts servers behind proxies, and creates znodes with this value, which also warms up Java.
+/// Starts servers behind proxies, and creates znodes with values of this size, which also warms up Java.
 fn with_distant_servers<'b>(
     bench: &'b Bench,
     product: Product,
-    value: &[u8],
+    value_bytes: usize,
     measure: fn(&mut Ensemble) -> Result<Metrics>,
 ) -> Result<Trial<'b>> {
     let mut cluster = Cluster::prepare(&bench.programs, product, 3, "")?;
@@ -55,7 +56,7 @@ fn with_distant_servers<'b>(
         network.adapt_to_apache(cluster.ensemble()?);
     }
     cluster.run()?;
-    fill(&mut connect_to_follower(cluster.ensemble()?)?, value)?;
+    fill(&mut connect_to_follower(cluster.ensemble()?)?, value_bytes)?;
     Ok(Box::new(move || {
         // The proxies must run as long as the servers do.
         let _network = &network;
@@ -69,11 +70,12 @@ fn connect_to_follower(ensemble: &Ensemble) -> Result<Zk> {
     Ok(Zk::connect(follower, TIMEOUT, Session::default())?)
 }
 
-fn fill(zk: &mut Zk, value: &[u8]) -> Result<()> {
+fn fill(zk: &mut Zk, value_bytes: usize) -> Result<()> {
     for _ in 0..ZNODES / IN_FLIGHT {
         let first = zk.last_xid() + 1;
         for xid in first..first + IN_FLIGHT {
-            zk.send_create(&format!("/{xid}"), value)?;
+            let value = random_value(xid.unsigned_abs().into(), value_bytes);
+            zk.send_create(&format!("/{xid}"), &value)?;
         }
         (first..first + IN_FLIGHT).try_for_each(|xid| zk.await_reply(xid))?;
     }

@@ -1,5 +1,6 @@
 //! The loads that a bystander endures.
 
+use crate::bench::cases::random_value;
 use crate::zk::{Failure, Session, Zk};
 use anyhow::{Result, ensure};
 use std::net::SocketAddr;
@@ -77,7 +78,7 @@ fn leaked_data(Target { server, scale }: Target) -> Result<Load> {
     let mut client = create_directory(server, 0, 0)?;
     Ok(Box::new(move || {
         // The smaller sizes use up what the larger ones leave.
-        for data in [500_000, 10_000, 100, 0].map(|bytes| vec![0; bytes]) {
+        for data in [500_000, 10_000, 100, 0].map(|bytes| random_value(0, bytes)) {
             repeat(500 * scale, |_| {
                 ignore_refusal(client.create("/dir/n", &data, SEQUENTIAL))
             })?;
