@@ -11,7 +11,7 @@ use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::time;
 use vivarium_log::Log;
 use zoo_cfg::PortTls;
@@ -105,10 +105,10 @@ impl Port {
     async fn try_listen(&self) -> io::Result<TcpListener> {
         let Some(host) = self.host.clone() else {
             let wildcard = SocketAddr::from((Ipv6Addr::UNSPECIFIED, self.port));
-            return match TcpListener::bind(wildcard).await {
+            return match bind(wildcard) {
                 Err(error) if error.kind() != io::ErrorKind::AddrInUse => {
                     // The machine has no IPv6.
-                    TcpListener::bind((Ipv4Addr::UNSPECIFIED, self.port)).await
+                    bind((Ipv4Addr::UNSPECIFIED, self.port).into())
                 }
                 bound => bound,
             };
@@ -122,8 +122,20 @@ impl Port {
         let found = found.await.map_err(io::Error::other)??;
         let address = found
             .ok_or_else(|| io::Error::other("the host name does not resolve to any address"))?;
-        TcpListener::bind(address).await
+        bind(address)
     }
+}
+
+/// As [`TcpListener::bind`], whose backlog of 128 is too short for a crowd: a probe that finds it
+/// full waits a second for TCP to try again.
+fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = match address {
+        SocketAddr::V4(_) => TcpSocket::new_v4()?,
+        SocketAddr::V6(_) => TcpSocket::new_v6()?,
+    };
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
 }
 
 /// Calls `accept` until it succeeds.
@@ -170,6 +182,7 @@ async fn serve_client(
     serve(stream, idle, service).await
 }
 
+const BACKLOG: u32 = 1024;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
@@ -177,6 +190,16 @@ mod tests {
     use super::*;
     use std::pin::pin;
     use std::task::{Context, Poll, Waker};
+
+    /// Other systems limit every backlog to 128 by default.
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn a_crowd_can_connect_before_any_connection_is_accepted() {
+        let listener = bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
+        let address = listener.local_addr().unwrap();
+        let connect = || std::net::TcpStream::connect_timeout(&address, Duration::from_secs(10));
+        assert!((0..300).all(|_| connect().is_ok()));
+    }
 
     #[test]
     fn aborted_connections_do_not_delay_the_next_one() {
