@@ -167,17 +167,15 @@ fn a_probe_overtakes_a_crowd_of_monitors_with_many_quotas() {
             server.assert_ok(&mut client, &create(&path, data.as_bytes(), 0));
         }
     }
-    let crowd: Vec<_> = (0..5).map(|_| server.connect_raw()).collect();
-    let answers: Vec<_> = crowd
-        .iter()
-        .map(|conn| server.send(*conn, b"mntr"))
-        .collect();
+    let crowd: Vec<_> = (0..20).map(|_| server.connect_raw()).collect();
+    let bytes = b"mntr";
+    for &conn in &crowd {
+        server.input(Input::ClientBytes { conn, bytes });
+    }
     assert_eq!(server.four_letters("ruok"), "imok");
-    assert!(server.replica.is_answering_word(crowd[4]));
-    server.advance(Duration::ZERO);
-    for (conn, mut answer) in crowd.into_iter().zip(answers) {
-        answer.extend(server.send(conn, b""));
-        let text = String::from_utf8(answer).expect("it is text");
+    assert!(server.replica.is_answering_word(crowd[19]));
+    for conn in crowd {
+        let text = String::from_utf8(server.send(conn, b"")).expect("it is text");
         assert!(
             text.contains("zk_n299_quota_count_limit_per_namespace\t5\n"),
             "{text}"
