@@ -383,19 +383,19 @@ fn libraries() -> Vec<Case> {
         (
             "zab-node in memory, strings",
             "zab-node-once-strings",
-            "raft-rs-strings",
+            "raft-rs-packed-strings",
         ),
         (
             "zab-node in memory, byte vector",
             "zab-node-once-vectors",
-            "raft-rs-vectors",
+            "raft-rs-packed-vectors",
         ),
     ]
     .map(|(name, ours, theirs)| {
         rows(
             name,
             &[(Vivarium, ours), (RaftRs, theirs)],
-            &[Better(RaftRs, PerCpuSecond, 0.7)],
+            &[Better(RaftRs, PerCpuSecond, 0.4)],
         )
     });
     core.into_iter().chain(node.into_iter().flatten()).collect()
