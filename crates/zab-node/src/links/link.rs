@@ -90,6 +90,16 @@ impl Link {
         }
     }
 
+    /// The protocol's id for a quorum link that may carry messages.
+    pub(super) fn protocol(&self) -> Option<LinkId> {
+        let (Purpose::QuorumOut { protocol, .. } | Purpose::QuorumIn { protocol, .. }) =
+            self.purpose
+        else {
+            return None;
+        };
+        (!self.awaits_handshake()).then_some(protocol)
+    }
+
     /// Whether an accepted link lacks its handshake.
     pub(super) fn awaits_handshake(&self) -> bool {
         match self.purpose {
