@@ -141,6 +141,9 @@ impl Leader {
         let lasted = now.since(self.established_at);
         if !matches!(self.stage, Stage::Broadcasting(_)) {
             cx.setbacks.on(Event::OwnTermFailed(cx.me));
+        } else if cx.avoids_leading {
+            let until = cx.end_of_avoidance(now);
+            cx.setbacks.on(Event::NobodyCame { until });
         }
         if matches!(self.stage, Stage::Choosing) && lasted >= timeout / 2 {
             // Other candidates get a chance meanwhile.
