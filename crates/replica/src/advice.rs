@@ -165,7 +165,7 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
              since the import. To go on without Apache's later writes instead, move `version-2.apache` out of this server's \
              directories, and restart it"
         ),
-        _ => format!("it waits for {}", need.name()),
+        Need::Repair { .. } | _ => format!("it waits for {}", need.name()),
     }
 }
 

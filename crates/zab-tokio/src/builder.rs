@@ -47,10 +47,8 @@ impl Builder {
     /// each change, and after each start with an old list.
     pub fn new(id: ServerId, directory: impl Into<PathBuf>, members: &Members) -> Builder {
         let members = members.iter().map(|(id, address)| (*id, address.clone()));
-        let mut settings = Settings::new(id, members, rand::random());
-        settings.reports_changes = true;
         Builder {
-            settings,
+            settings: Settings::new(id, members, rand::random()),
             keeps_seed: false,
             directory: directory.into(),
             when_missing: WhenMissing::Create,
@@ -83,7 +81,8 @@ impl Builder {
         self
     }
 
-    /// Changes timeouts, limits and other [`Settings`].
+    /// Changes timeouts, limits and other [`Settings`]. [`Settings::reports_changes`] is always on,
+    /// because [`Handle::changes`] would otherwise miss every change.
     pub fn settings(mut self, change: impl FnOnce(&mut Settings)) -> Builder {
         change(&mut self.settings);
         self
@@ -163,6 +162,7 @@ impl Builder {
     where
         M: StateMachine<Command: Clone + Send, Reply: Send> + 'static,
     {
+        self.settings.reports_changes = true;
         if !self.keeps_seed {
             self.settings.seed = self.settings.seed.map(|byte| byte ^ rand::random::<u8>());
         }

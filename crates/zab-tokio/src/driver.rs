@@ -51,13 +51,6 @@ pub(crate) struct Channels<M: StateMachine> {
     pub(crate) notify: Notify,
 }
 
-/// A command that panicked may have changed the state partly, so no read may see it.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Reads {
-    Run,
-    Dropped,
-}
-
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
     Running,
@@ -163,14 +156,14 @@ impl<M: StateMachine<Command: Clone>> Driver<'_, M> {
             Err(panic) => {
                 // Without the commit, the other nodes would not stop, and their callers would wait.
                 // The commands before the one that panicked also get their replies.
-                let _ = catch_panic(|| self.carry_out(Reads::Dropped));
+                let _ = catch_panic(|| self.carry_out());
                 panic
             }
         }
     }
 
     fn run_batch(&mut self) -> Result<(), StopReason> {
-        self.carry_out(Reads::Run)?;
+        self.carry_out()?;
         let calls = match self.phase {
             Phase::Running => self.channels.requests.next_deadline(&self.node),
             Phase::Closing => Some(Instant::ZERO),
@@ -259,7 +252,7 @@ impl<M: StateMachine<Command: Clone>> Driver<'_, M> {
 
     /// Starts requests for one turn, and returns whether that was enough for all that can start.
     fn start_requests(&mut self) -> Result<bool, StopReason> {
-        self.carry_out(Reads::Run)?;
+        self.carry_out()?;
         // One reading of the clock, so that a refused request is not tried again in this loop.
         let began = self.clock.now();
         loop {
@@ -271,7 +264,7 @@ impl<M: StateMachine<Command: Clone>> Driver<'_, M> {
             };
             self.node.step(self.clock.now(), input);
             // A refusal must be known before the next command, which would overtake this one.
-            self.carry_out(Reads::Run)?;
+            self.carry_out()?;
             if began + TURN <= self.clock.now() {
                 return Ok(false);
             }
@@ -289,7 +282,7 @@ impl<M: StateMachine<Command: Clone>> Driver<'_, M> {
         true
     }
 
-    fn carry_out(&mut self, reads: Reads) -> Result<(), StopReason> {
+    fn carry_out(&mut self) -> Result<(), StopReason> {
         // A node fails its requests just before it stops. Their callers get the reason for the stop
         // instead.
         let mut failures = Vec::new();
@@ -299,7 +292,6 @@ impl<M: StateMachine<Command: Clone>> Driver<'_, M> {
                 Output::Applied { id, reply } => {
                     self.channels.requests.succeed(id, Some(reply), &self.node);
                 }
-                Output::Readable { .. } if reads == Reads::Dropped => {}
                 Output::Readable { id } | Output::Reconfigured { id } => {
                     self.channels.requests.succeed(id, None, &self.node);
                 }

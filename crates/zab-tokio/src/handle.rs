@@ -18,6 +18,7 @@ use zab_node::{MemberAddress, ServerId, StateMachine, Zxid};
 /// Commands, linearizable reads and membership changes wait for as long as this node has no leader.
 /// Use [`tokio::time::timeout`] to limit that. Dropping a call's future cancels the call, but
 /// cannot take back what the node has already sent.
+#[must_use = "dropping the last handle shuts the node down"]
 pub struct Handle<M: StateMachine>(pub(crate) Arc<Shared<M>>);
 
 pub(crate) struct Shared<M: StateMachine> {
@@ -53,10 +54,12 @@ impl<M: StateMachine> Handle<M> {
     /// - [`RequestError::InvalidCommand`]: it was not applied, because a node of an earlier version
     ///   could not have decoded it.
     /// - [`RequestError::ReplyLost`]: it was applied, but this node caught up from a snapshot.
-    /// - [`RequestError::OutcomeUnknown`]: it was applied at most once. This needs a node that
-    ///   caught up from a snapshot, or a log that is still in the format of release 0.1.2. A
-    ///   snapshot does not say which commands were cancelled or refused, so this replaces
-    ///   `ReplyLost` for the commands before such a one.
+    /// - [`RequestError::StateDiffers`]: it was not applied, because this node's state differs from
+    ///   that of other nodes.
+    /// - [`RequestError::OutcomeUnknown`]: it was or will be applied at most once. This needs a node
+    ///   that has found such a difference meanwhile, one that caught up from a snapshot, or a log
+    ///   that is still in the format of release 0.1.2. A snapshot does not say which commands were
+    ///   cancelled or refused, so this replaces `ReplyLost` for the commands before such a one.
     pub async fn submit(&self, command: M::Command) -> Result<M::Reply, Error> {
         self.call(|reply| Action::Submit(command, reply)).await
     }
@@ -67,7 +70,7 @@ impl<M: StateMachine> Handle<M> {
     /// `read` runs on the node's thread, so keep it short.
     ///
     /// # Errors
-    /// When the node has stopped.
+    /// When the node has stopped, and [`RequestError::StateDiffers`].
     ///
     /// # Panics
     /// When `read` panics. The node keeps running.
@@ -82,7 +85,7 @@ impl<M: StateMachine> Handle<M> {
     /// [`Handle::changes`] first and then this, and skip the changes up to that zxid.
     ///
     /// # Errors
-    /// When the node has stopped.
+    /// When the node has stopped, and [`RequestError::StateDiffers`].
     ///
     /// # Panics
     /// When `read` panics. The node keeps running.
@@ -110,7 +113,7 @@ impl<M: StateMachine> Handle<M> {
     /// `read` runs on the node's thread, so keep it short.
     ///
     /// # Errors
-    /// When the node has stopped.
+    /// When the node has stopped, and [`RequestError::StateDiffers`].
     ///
     /// # Panics
     /// When `read` panics. The node keeps running.

@@ -35,7 +35,9 @@ impl<M: StateMachine<Command: Clone>> Requests<M> {
     fn deadline(&self, queue: Queue, node: &Node<M>) -> Option<Instant> {
         let has_room = self.under_way.len() < self.under_way_max;
         let can_start = match queue {
-            Queue::StaleReads => node.stale_state().is_some(),
+            // A contradicted node refuses reads at once, even without a leader.
+            Queue::StaleReads => node.stale_state().is_some() || node.is_contradicted(),
+            Queue::Reads if node.is_contradicted() => has_room,
             Queue::Commands => has_room,
             Queue::Reads | Queue::Reconfigurations => has_room && node.leader().is_some(),
         };
@@ -54,10 +56,14 @@ impl<M: StateMachine<Command: Clone>> Requests<M> {
     /// Answers the oldest stale read, and returns whether there was one to answer.
     pub(crate) fn read_next_stale(&self, node: &Node<M>) -> bool {
         let only_stale = Queue::ALL.map(|queue| queue == Queue::StaleReads);
-        if let Some((state, zxid)) = node.stale_state()
+        let state = node.stale_state();
+        if (state.is_some() || node.is_contradicted())
             && let Some((_, Action::ReadStale(read, answer))) = self.waiting.take(only_stale)
         {
-            run_read(read, answer, state, zxid);
+            match state {
+                Some((state, zxid)) => run_read(read, answer, state, zxid),
+                None => _ = answer.send(Err(RequestError::StateDiffers.into())),
+            }
             return true;
         }
         false

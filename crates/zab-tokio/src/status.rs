@@ -21,7 +21,8 @@ pub struct Status {
     pub id: ServerId,
     /// Its role. A stopped node is [`Role::Looking`].
     pub role: Role,
-    /// The leader, while this node serves requests.
+    /// The leader, while this node follows it or leads. It then serves requests, unless its need is
+    /// [`Need::Repair`].
     pub leader: Option<ServerId>,
     /// The voters. Until the node first has a leader, this is the list that it was started with.
     pub members: Members,
@@ -78,9 +79,9 @@ impl Publisher {
         self.sender.send_if_modified(|status| {
             self.has_news |= status.applied != applied || status.lag != lag;
             (status.applied, status.lag) = (applied, lag);
-            // Only a change of role can give a node that lacks nothing a need.
+            // Only a change of role or a contradiction can give a node that lacks nothing a need.
             let mut wakes = self.has_news && self.quiet_until <= now;
-            if status.need.is_some() || status.leader.is_none() {
+            if status.need.is_some() || status.leader.is_none() || node.is_contradicted() {
                 let need = node.waiting().map(|waiting| waiting.need);
                 wakes |= std::mem::replace(&mut status.need, need) != status.need;
             }

@@ -182,3 +182,16 @@ fn the_zxid_of_a_read_says_which_changes_it_includes() {
         leader.status().wait_for(have_caught_up).await.unwrap();
     });
 }
+
+#[test]
+fn no_setting_hides_the_changes_from_a_subscriber() {
+    run(async {
+        let cluster = Cluster::new(1);
+        let builder = cluster.builder(0).settings(|it| it.reports_changes = false);
+        let node: crate::cluster::Node = builder.start().await.unwrap();
+        let mut changes = node.changes();
+        node.submit(Command::Push(1)).await.unwrap();
+        let change = changes.recv().await.unwrap();
+        assert!(matches!(change, zab_tokio::Change::Applied { .. }));
+    });
+}

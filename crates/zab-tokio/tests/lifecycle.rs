@@ -152,7 +152,7 @@ fn a_node_stops_with_its_last_handle_or_its_runtime() {
 fn the_directory_and_the_ports_are_free_once_the_owner_knows_of_the_end() {
     let assert_free = |cluster: &Cluster| {
         let data = cluster.home.path().join("0");
-        wal_fs::DataDirectories::open_read_only(&data, &data).unwrap();
+        drop(wal_fs::DataDirectories::open_read_only(&data, &data).unwrap());
         std::net::TcpListener::bind(("127.0.0.1", cluster.address(0).quorum_port)).unwrap();
     };
     for watches_status in [false, true] {

@@ -10,6 +10,7 @@ mod backup;
 mod cancelling;
 mod cluster;
 mod commands;
+mod differences;
 mod directories;
 mod encoding;
 mod guide;

@@ -91,7 +91,8 @@ impl<M: Checkable> Cluster<M> {
             let is_stopped = host.get().and_then(|it| it.next_deadline()).is_none();
             // A snapshot shows the node only the last of its commands that was not applied.
             let is_obscured = is_applied && host.reach.last_cancelled > Some(id);
-            (is_stopped || is_cancelled || is_obscured)
+            let is_contradicted = host.get().is_some_and(|it| it.is_contradicted());
+            (is_stopped || is_cancelled || is_obscured || is_contradicted)
                 .then_some(())
                 .ok_or_else(|| format!("exactly once: node {node} gave up request {number}"))
         } else if matches!(

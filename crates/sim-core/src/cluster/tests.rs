@@ -1,4 +1,5 @@
 mod cancellations;
+mod contradictions;
 mod digests;
 mod emptiness;
 mod expiry;

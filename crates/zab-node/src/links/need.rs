@@ -23,7 +23,7 @@ pub struct Waiting {
 ///
 /// Only a ZooKeeper server reports [`Membership`](Self::Membership), [`Memory`](Self::Memory) and
 /// the reasons from [`Migration`](Self::Migration) to [`NewerImport`](Self::NewerImport). A
-/// [`crate::Node`] never does.
+/// [`crate::Node`] never does, and only it reports [`Repair`](Self::Repair).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Need {
@@ -127,6 +127,13 @@ pub enum Need {
     /// This server has lost its vote, and knows of no other voter whose leader could give it back.
     /// They must be listed. If they are gone for good, see [`wal::Wal::refound_with_losses`].
     OtherVoters,
+    /// This node [is contradicted](crate::Node::is_contradicted), and an operator must replace its
+    /// state.
+    #[non_exhaustive]
+    Repair {
+        /// The record after which the states were compared.
+        zxid: Zxid,
+    },
 }
 
 impl Need {
@@ -157,10 +164,11 @@ impl Need {
             Need::Handshake { .. } => "handshake",
             Need::Restart => "restart",
             Need::OtherVoters => "other-voters",
+            Need::Repair { .. } => "repair",
         }
     }
 
-    /// One value of each variant, against which the manual is checked.
+    /// One value of each variant but [`Need::Repair`], against which the server's manual is checked.
     #[doc(hidden)]
     pub fn examples() -> Vec<Need> {
         let (leader, servers) = (ServerId(2), vec![ServerId(2)]);

@@ -9,7 +9,8 @@ impl<M: StateMachine> Node<M> {
     ///
     /// Returns `None` if the node has stopped, or if its state could be empty or partial for lack
     /// of data: the node is new, has lost files or has set them aside, and has yet to catch up with
-    /// a leader. While a node receives a snapshot, it keeps its previous state.
+    /// a leader. While a node receives a snapshot, it keeps its previous state. It also returns
+    /// `None` while the node [is contradicted](Node::is_contradicted).
     ///
     /// **A restart can take the state back.** Without a leader, a node replays its log only as far
     /// as it has stored that it is committed. A crash within a tick of the last record leaves out
@@ -18,7 +19,8 @@ impl<M: StateMachine> Node<M> {
         let is_complete = self
             .complete_at
             .is_some_and(|at| at <= self.store.applied());
-        (is_complete && !self.is_stopped).then(|| (self.state(), self.applied()))
+        (is_complete && !self.is_stopped && !self.is_contradicted())
+            .then(|| (self.state(), self.applied()))
     }
 
     /// Call this after the replay at a start.

@@ -114,3 +114,30 @@ fn a_stopped_node_shows_nothing() {
     run(&mut node, &mut disk);
     assert!(node.stale_state().is_none());
 }
+
+#[test]
+fn no_read_sees_the_state_after_a_command_has_panicked() {
+    #[derive(Default, serde::Serialize, serde::Deserialize)]
+    struct Torn(bool);
+    impl zab_node::StateMachine for Torn {
+        type Command = ();
+        type Reply = ();
+
+        fn apply(&mut self, (): ()) {
+            self.0 = true;
+            panic!("on purpose");
+        }
+    }
+    let mut disk = SimDisk::default();
+    let mut node = start::<Torn>(settings(1), &mut disk);
+    submit(&mut node, ());
+    node.step(Instant::ZERO, Input::BatchEnd);
+    let panic = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
+        run(&mut node, &mut disk);
+    }));
+    assert!(panic.is_err() && node.state().0);
+    assert!(node.stale_state().is_none());
+    node.step(Instant::ZERO, Input::Read { id: RequestId(2) });
+    node.step(Instant::ZERO, Input::BatchEnd);
+    assert!(std::iter::from_fn(|| node.poll()).all(|it| !matches!(it, Output::Readable { .. })));
+}

@@ -105,6 +105,34 @@ fn a_field_with_a_default_can_be_added() {
 }
 
 #[test]
+fn a_renamed_field_stops_a_node_at_its_command_and_fails_a_start_from_its_snapshot() {
+    #[derive(Serialize, Deserialize)]
+    struct Before {
+        owner: Option<String>,
+    }
+    #[derive(Serialize, Deserialize)]
+    struct After {
+        holder: Option<String>,
+    }
+    let mut disk = SimDisk::default();
+    let mut node = start::<History<Before>>(settings(1), &mut disk);
+    let owner = Some("alice".into());
+    submit(&mut node, Before { owner });
+    run(&mut node, &mut disk);
+    let restart =
+        |disk: &mut SimDisk| Node::<History<After>>::start(settings(1), disk, Instant::ZERO);
+    let mut after = restart(&mut disk).unwrap();
+    let names_it = |it: &Output<()>| matches!(it, Output::Stop(stop) if stop.reason.contains("unknown field `owner`"));
+    assert!(run(&mut after, &mut disk).iter().any(names_it));
+
+    let mut node = start::<History<Before>>(settings(1), &mut disk);
+    node.step(Instant::ZERO, Input::Snapshot);
+    run(&mut node, &mut disk);
+    let error = restart(&mut disk).err().unwrap().to_string();
+    assert!(error.contains("unknown field `owner`"), "{error}");
+}
+
+#[test]
 fn a_command_that_cannot_be_read_back_is_refused() {
     #[derive(Serialize, Deserialize)]
     #[serde(untagged)]

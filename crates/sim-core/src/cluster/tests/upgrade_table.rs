@@ -82,7 +82,41 @@ fn a_named_field_can_be_added_and_is_set_after_the_upgrade() {
     };
     assert_eq!(finish(&mut begin::<New>(add(0)), add(5)).total, Some(7));
     begin::<New>(Command::Empty { bonus: 0 });
-    assert_caught::<New>(add(5), "is lost");
+    assert_caught::<New>(add(5), "unknown field `bonus`");
+}
+
+#[test]
+fn a_field_with_another_default_needs_skip_serializing_if() {
+    fn three() -> u8 {
+        3
+    }
+    fn is_three(tries: &u8) -> bool {
+        *tries == 3
+    }
+    version!(
+        New { total: Option<u64> },
+        Command {
+            Add { amount: Option<u64>, #[serde(default = "three", skip_serializing_if = "is_three")] tries: u8 },
+            Empty { #[serde(default = "three")] tries: u8 },
+        },
+        total += amount, Command::Add { amount, .. }
+    );
+    let add = |tries| Command::Add {
+        amount: Some(1),
+        tries,
+    };
+    assert_eq!(finish(&mut begin::<New>(add(3)), add(5)).total, Some(2));
+    assert_caught::<New>(Command::Empty { tries: 3 }, "unknown field `tries`");
+}
+
+#[cfg(mutants)]
+#[test]
+fn the_mutant_that_skips_unknown_fields_is_killed() {
+    zk_types::activate_mutant("unknown-field-skipped");
+    let report = failure(a_field_with_another_default_needs_skip_serializing_if);
+    zk_types::activate_mutant("");
+    assert!(report.contains("a check fails"), "{report}");
+    println!("unknown-field-skipped: killed");
 }
 
 #[test]
