@@ -21,6 +21,7 @@ const DIRECTORY_MODE: u32 = 0o750;
 ///
 /// Clones share the lock, which lasts until the last is dropped. They admit one server at a time.
 #[derive(Clone, Debug)]
+#[must_use = "dropping it unlocks the directories"]
 pub struct DataDirectories {
     log: PathBuf,
     data: PathBuf,
@@ -420,7 +421,7 @@ mod tests {
         let refused = open().unwrap_err();
         assert!(matches!(refused, DirectoryError::InUse(_)), "{refused}");
         drop(first);
-        open().unwrap();
+        drop(open().unwrap());
     }
 
     #[test]
@@ -435,7 +436,10 @@ mod tests {
             Duration::from_secs(60)
         };
         let when_missing = WhenMissing::Create;
-        DataDirectories::open_patiently(root.path(), root.path(), when_missing, timeout).unwrap();
+        drop(
+            DataDirectories::open_patiently(root.path(), root.path(), when_missing, timeout)
+                .unwrap(),
+        );
         assert_eq!(asked, 1);
     }
 
@@ -470,7 +474,7 @@ mod tests {
             assert_eq!(others(path), 0, "{}", path.display());
             fs::set_permissions(path, Permissions::from_mode(0o755)).unwrap();
         }
-        open();
+        drop(open());
         assert_eq!(paths.map(|path| others(&path)), [0; 4]);
     }
 

@@ -86,10 +86,19 @@ impl FileDisk {
                 io::Error::other("a server needs `DataDirectories::open`, not `open_read_only`");
             return Err(DirectoryError::Unusable { path, source });
         }
-        let claim = Claim::take(&directories.is_claimed).ok_or(DirectoryError::InUse(path))?;
         let disk = FileDisk::new(directories);
-        *locked(&disk.shared.claim) = Some(claim);
+        disk.claim()?;
         Ok(disk)
+    }
+
+    /// Makes this the only disk that runs tasks, unless it is already.
+    pub(crate) fn claim(&self) -> Result<(), DirectoryError> {
+        let (directories, mut claim) = (&self.shared.directories, locked(&self.shared.claim));
+        if claim.is_none() {
+            let in_use = || DirectoryError::InUse(directories.data().to_path_buf());
+            *claim = Some(Claim::take(&directories.is_claimed).ok_or_else(in_use)?);
+        }
+        Ok(())
     }
 
     pub(crate) fn release_claim(&self) {

@@ -24,7 +24,7 @@ impl DiskThreads {
     /// during [`DiskThreads::finish`].
     ///
     /// # Errors
-    /// If a thread cannot be started.
+    /// If a thread cannot be started, or another disk runs tasks in the same directories.
     pub fn start<R>(disk: &FileDisk, report: R) -> io::Result<DiskThreads>
     where
         R: Fn(DiskReport) + Clone + Send + 'static,
@@ -38,11 +38,13 @@ impl DiskThreads {
     /// [`TaskRunner`].
     ///
     /// # Errors
-    /// If a thread cannot be started.
+    /// If a thread cannot be started, or another disk runs tasks in the same directories.
     pub fn start_background<R>(disk: &FileDisk, report: R) -> io::Result<DiskThreads>
     where
         R: Fn(DiskReport) + Clone + Send + 'static,
     {
+        // Clones of the directories share their lock, so two disks could otherwise write one log.
+        (disk.claim()).map_err(|error| io::Error::new(io::ErrorKind::ResourceBusy, error))?;
         let mut threads = DiskThreads {
             disk: disk.clone(),
             threads: Vec::new(),
@@ -208,6 +210,18 @@ mod tests {
 
         let shared = DataDirectories::open_read_only(home.path(), home.path()).unwrap();
         assert!(FileDisk::exclusive(shared).is_err());
+    }
+
+    #[test]
+    fn two_disks_in_the_same_directories_do_not_both_get_threads() {
+        let home = tempfile::tempdir().unwrap();
+        let directories =
+            DataDirectories::open(home.path(), home.path(), WhenMissing::Create).unwrap();
+        let start = || DiskThreads::start(&FileDisk::new(directories.clone()), drop);
+        let first = start().unwrap();
+        assert_eq!(start().unwrap_err().kind(), io::ErrorKind::ResourceBusy);
+        first.finish();
+        start().unwrap().finish();
     }
 
     #[test]
