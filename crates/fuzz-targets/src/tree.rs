@@ -7,7 +7,7 @@ use zk_types::{
     CreateCall, CreateOp, ErrorCode, Identity, KeeperOp, Op, Perms, RawAcl, RawPath, SessionId,
     Stat, Txn, TxnHeader, WallTime, Zxid,
 };
-use znode_tree::{LoadError, Loader, Pending, Requester, Tree, TreeConfig};
+use znode_tree::{LoadError, Loader, Requester, Tree, TreeConfig};
 
 /// The first byte determines the split of the snapshot. The pieces must load like the whole, and a
 /// snapshot of the loaded tree must load as an equal tree.
@@ -76,7 +76,6 @@ pub(crate) const SAMPLE_SCRIPT: [[u8; 5]; 11] = [
 struct Harness {
     leader: Tree,
     follower: Tree,
-    pending: Pending,
     prepared: Vec<(TxnHeader, Txn)>,
     closed: Vec<SessionId>,
     /// Digest and zxid at the start of the current snapshot, and the bytes written so far.
@@ -93,7 +92,6 @@ impl Harness {
         Harness {
             leader: Tree::new(config(1)),
             follower: Tree::new(config(2)),
-            pending: Pending::new(),
             prepared: Vec::new(),
             closed: Vec::new(),
             snapshot: None,
@@ -164,7 +162,7 @@ impl Harness {
                 id: "10.0.0.1".into(),
             }],
         };
-        let mut requester = Requester::new(session, &identities);
+        let mut requester = Requester::new(&identities, Ok(()));
         if self.closed.contains(&session) {
             requester.session_check = Err(ErrorCode::SessionExpired);
         }
@@ -174,16 +172,13 @@ impl Harness {
             .map_or(self.leader.last_zxid(), |(header, _)| header.zxid);
         let zxid = last.successor().expect("few transactions");
         let time = WallTime(1_700_000_000_000 + i64::from(detail));
-        let prepared = self
-            .leader
-            .prepare(&mut self.pending, &requester, zxid, time, op);
-        if let Ok(txn) = prepared {
-            let header = TxnHeader {
-                session,
-                cxid: 1,
-                zxid,
-                time,
-            };
+        let header = TxnHeader {
+            session,
+            cxid: 1,
+            zxid,
+            time,
+        };
+        if let Ok(txn) = self.leader.prepare(&header, &requester, op) {
             let mut bytes = Vec::new();
             encode_txn(&header, &txn, &mut bytes);
             let read = decode_txn(&bytes).expect("a prepared transaction decodes");
@@ -195,7 +190,6 @@ impl Harness {
         for (header, txn) in self.prepared.drain(..count.min(self.prepared.len())) {
             self.leader.apply(&header, &txn, &mut |_| {});
             self.follower.apply(&header, &txn, &mut |_| {});
-            self.pending.settle(header.zxid);
             if matches!(txn, Txn::CloseSession { .. }) {
                 self.closed.push(header.session);
             }
@@ -208,7 +202,7 @@ impl Harness {
     }
 
     fn change_leader(&mut self) {
-        self.pending = Pending::new();
+        self.leader.discard_prepared();
         self.prepared.clear();
     }
 

@@ -184,6 +184,17 @@ fn a_torn_final_frame_is_tolerated() {
 }
 
 #[test]
+fn a_server_that_ran_with_a_seed_of_zeros_replays() {
+    let mut settings = Settings::from(config());
+    (settings.config.seed, settings.is_replay) = ([0; 32], true);
+    let replayed = replay_of(&recorded_run_with(settings)).unwrap();
+    assert_eq!(
+        (replayed.difference, replayed.ending),
+        (None, Ending::ServerEnded)
+    );
+}
+
+#[test]
 fn a_missing_part_is_named() {
     let mut entries = Vec::new();
     for_each(&recorded_run(), |entry, bytes| {
@@ -210,10 +221,14 @@ fn begin(form: u32, moment: Moment, settings: Settings) -> Entry<'static> {
 
 /// Records a server that answers four-letter words, and returns the encoded entries.
 fn recorded_run() -> Vec<u8> {
+    recorded_run_with(config().into())
+}
+
+fn recorded_run_with(settings: Settings) -> Vec<u8> {
     let (recorder, pending) = Recorder::new();
     let mut disk = MemoryDisk::default();
     let (now, wall) = times(0);
-    let mut replica = Recorded::start(config(), &mut disk, now, wall, Some(recorder)).unwrap();
+    let mut replica = Recorded::start(settings, &mut disk, now, wall, Some(recorder)).unwrap();
     let mut done = VecDeque::new();
     run_disk_tasks(&mut replica, &mut disk, &mut done);
     for step in 1..40 {

@@ -84,8 +84,9 @@ pub struct Config {
     pub limits: Limits,
     /// Information about the process, for four-letter words.
     pub facts: Facts,
-    /// The source of the server's randomness: the history id, nonces, hash keys and session ids.
-    /// It must be random, and new at each start. The shipped shells see to that.
+    /// The source of the server's randomness: the history id, nonces, hash keys and session ids. It
+    /// must be random, and new at each start. The shipped shells see to that. A seed of zeros is
+    /// refused.
     pub seed: [u8; 32],
     /// Mixed into the keys of hash tables. No output depends on the keys, which is tested with
     /// other keys and the same seed.

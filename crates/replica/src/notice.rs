@@ -251,10 +251,6 @@ pub enum Notice {
         /// The client's address.
         ip: IpAddr,
     },
-    /// [`crate::Config::seed`] has its default value. Nonces are then predictable, and all ensembles
-    /// that begin this way share a history id, so one would accept another's data. Fill the seed
-    /// with random bytes at each start.
-    DefaultSeed,
     /// The files that were not whole have changed. [`crate::io::Output::Restart`] follows.
     RestartNeeded,
     /// The shell does not keep its contract.

@@ -6,24 +6,25 @@
 //! prevents that, for clients that give up after receiving nothing for two thirds of their timeout
 //! T.
 //!
-//! Use [`Member`], which runs the lease for a fixed set of voters, and leaves you the consensus
-//! protocol and the transport. The crate's `examples/locks/service.rs` builds a lock service on it
-//! in about 100 lines, which a test runs under pauses and partitions.
+//! The simpler way is to [answer each ping after a sync](crate#safe-locks), which also works when
+//! voters change. The lease saves that round trip to a quorum, and continues the timeouts through
+//! an election. [`Member`] runs it for a fixed set of voters, and leaves you the consensus protocol
+//! and the transport. The crate's `examples/locks/service.rs` builds a lock service on it in about
+//! 100 lines, which a test runs under pauses and partitions.
 //!
 //! # How it works
 //!
-//! Every server keeps a [`Lease`], the leader also a [`Lessor`], and every other voter a copy of
-//! the lessor's [`ActivityTable`]. `Member` combines the three.
+//! The leader keeps a table of the sessions' activity, and every other voter a copy of it.
 //!
-//! 1. Twice per tick, each server reports its active sessions ([`Lease::report`]). The leader
-//!    renews them ([`Lessor::renew`]), and queues the report ([`Lessor::on_report`]).
-//! 2. The leader sends the changes to the voters ([`Lessor::begin_round`]). Once a quorum has them
-//!    in memory, it confirms the reports that arrived before the round began
-//!    ([`Lessor::end_round`]), and states its [`Terms`]: a *grace* G that it adds to every timeout.
-//! 3. A server sends a session nothing after [`Lease::send_until`], which is T/3 + ¾G after it sent
-//!    the last confirmed report that named it.
-//! 4. Each server gives a new leader its copy of the [`ActivityTable`] ([`Lessor::on_table`]). The
-//!    leader calls [`Lessor::expire`] only once it has heard from a quorum.
+//! 1. Twice per tick, each server reports its active sessions. The leader renews them, and queues
+//!    the report.
+//! 2. The leader sends the table's changes to the voters, which is a *round*. Once a quorum has
+//!    them in memory, it confirms the reports that arrived before the round began, and states a
+//!    *grace* G that it adds to every timeout.
+//! 3. A server sends a session nothing later than T/3 + ¾G after it sent the last confirmed report
+//!    that named it.
+//! 4. Each server gives a new leader its copy of the table. The leader expires sessions only once
+//!    it has heard from a quorum.
 //!
 //! # Why it is safe
 //!
@@ -62,6 +63,7 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
 /// What a leader promises with each confirmation.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Terms {
     grace_micros: u64,

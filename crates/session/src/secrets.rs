@@ -78,6 +78,7 @@ impl SessionSecrets {
 
     /// Whether any of the secrets gives this password. The time taken does not reveal how much of
     /// it is right.
+    #[must_use]
     pub fn accepts(&self, id: SessionId, password: &[u8]) -> bool {
         self.0.iter().fold(false, |is_accepted, secret| {
             is_accepted | constant_time_eq(&secret.password(id), password)

@@ -145,9 +145,9 @@ fn only_voters_of_the_same_epoch_count() {
         leader.open(id(SESSION), 6_000, now);
         leader.join(Epoch(2), server(0), now);
         follower.join(Epoch(epoch), server(0), now);
-        follower.advance(now);
+        assert_eq!(follower.advance(now), []);
         leader.receive(server(peer), follower.poll_message().unwrap().1, now);
-        leader.advance(now);
+        assert_eq!(leader.advance(now), []);
         assert_eq!(leader.poll_message().is_some(), counts);
         let expired = leader.advance(Instant::from_millis(8_500));
         assert_eq!(expired, Vec::from_iter(counts.then(|| id(SESSION))));
@@ -400,7 +400,7 @@ fn two_reports_at_the_same_instant_differ() {
     let (mut member, now) = (Member::new(server(1), [server(0)], TICK), Instant::ZERO);
     let [first, second] = [(); 2].map(|()| {
         member.join(Epoch(1), server(0), now);
-        member.advance(now);
+        assert_eq!(member.advance(now), []);
         postcard::to_allocvec(&member.poll_message().unwrap()).unwrap()
     });
     assert_ne!(first, second);

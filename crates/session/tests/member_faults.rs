@@ -13,6 +13,8 @@ enum Event {
     StopSending,
     StopReceiving,
     Pause,
+    /// The messages to the member are lost, although its link stays.
+    Lose,
     Heal,
     /// Only the new leader knows at first.
     Elect,
@@ -93,6 +95,7 @@ impl Run {
             Event::StopSending => voters.hosts[host].sends = false,
             Event::StopReceiving => voters.hosts[host].receives = false,
             Event::Pause => voters.hosts[host].runs = false,
+            Event::Lose => voters.in_flight.retain(|(_, to, _)| *to != host),
             Event::Heal => voters.heal(host),
             Event::Elect => voters.elect(host),
             Event::ElectWithQuorum => {
@@ -160,7 +163,7 @@ fn run(setup: &Setup) {
 fn setups(ticks_ms: Vec<u64>) -> impl Strategy<Value = Setup> {
     use Event::*;
     let event = prop_oneof![
-        select(&[Cut, Cut, StopSending, StopReceiving, Pause, Heal][..]),
+        select(&[Cut, Cut, StopSending, StopReceiving, Pause, Lose, Heal][..]),
         select(&[Elect, ElectWithQuorum, Join][..]),
         select(&[Restart, Reboot, Join, Move, TogglePings][..]),
     ];
@@ -195,5 +198,60 @@ proptest! {
     #[test]
     fn locks_are_safe_and_live_with_unequal_ticks(setup in setups(vec![400, 1_000, TICK_MS_MAX])) {
         run(&setup);
+    }
+}
+
+/// Only the leader and one voter learn of a ping, but that voter loses the round that has it.
+#[test]
+fn a_lost_round_gives_no_lock_a_second_holder() {
+    let mut voters = Voters::new(&[400; 3]);
+    let session = voters.open(TIMEOUT_MS_MAX);
+    voters.run_until(1_000);
+    voters.cut(2);
+    voters.run_until(4_000);
+    voters.hosts[1].receives = false;
+    voters.touch(0, session);
+    voters.step();
+    voters.in_flight.retain(|(_, to, _)| *to != 1);
+    voters.heal(1);
+    voters.run_until(5_000);
+    assert!(voters.may_answer(0, session));
+    voters.cut(0);
+    voters.elect(1);
+    voters.join(2);
+    voters.run_until(20_000);
+    assert!(voters.sessions[session].expired_ms.is_some());
+}
+
+#[cfg(mutants)]
+#[test]
+fn the_faults_kill_every_mutant_of_the_member() {
+    use proptest::strategy::ValueTree;
+    use proptest::test_runner::TestRunner;
+
+    fn random_faults() {
+        let (mut runner, setups) = (TestRunner::deterministic(), setups(vec![400]));
+        for _ in 0..1_000 {
+            run(&setups.new_tree(&mut runner).unwrap().current());
+        }
+    }
+    let mutants: [(&str, fn()); 6] = [
+        ("member-answers-for-ever", random_faults),
+        ("member-confirms-without-a-quorum", random_faults),
+        ("member-counts-from-its-election", random_faults),
+        ("member-drops-the-activity", random_faults),
+        ("member-expires-without-a-quorum", random_faults),
+        (
+            "member-ignores-a-gap",
+            a_lost_round_gives_no_lock_a_second_holder,
+        ),
+    ];
+    for (name, test) in mutants {
+        zk_types::activate_mutant(name);
+        let outcome = std::panic::catch_unwind(test);
+        zk_types::activate_mutant("");
+        let panic = outcome.expect_err(name).downcast::<String>().unwrap();
+        assert!(panic.contains("holds the lock"), "{name}: {panic}");
+        println!("{name}: killed");
     }
 }

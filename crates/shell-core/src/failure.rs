@@ -14,7 +14,7 @@ pub enum SpawnError {
     /// error wraps, such as [`wal_fs::DirectoryError::InUse`] or a [`replica::SettingsError`].
     #[error("{}", explain_system(.0))]
     System(#[from] io::Error),
-    /// The data on the disk cannot be recovered.
+    /// The data on the disk cannot be recovered, or the seed is all zeros.
     #[error(transparent)]
     Recovery(#[from] replica::StartError<DiskError>),
     /// A standalone server has damaged data, and no other server has a copy.

@@ -258,8 +258,12 @@ pub(crate) fn recover_replica(
     let is_standalone = settings.listed_members().is_empty();
     let recorder = recorder(record, report);
     let replica = Recorded::start(settings, &mut disk, clock.now(), clock.wall(), recorder);
-    let replica = replica.map_err(|StartError::Recovery(error)| {
-        StartError::Recovery(error.with_paths(&|file| disk.display(file)))
+    let replica = replica.map_err(|error| {
+        if let StartError::Recovery(error) = error {
+            StartError::Recovery(error.with_paths(&|file| disk.display(file)))
+        } else {
+            error
+        }
     })?;
     if replica.replica().migration().is_some() {
         if_migrating.map_err(io::Error::other)?;

@@ -97,6 +97,7 @@ fn a_restore_into_new_directories_ends_a_shared_history_id() {
         let directories = DataDirectories::open(&home.data(), &home.data(), WhenMissing::Create);
         let mut settings = ServerSettings::new(Config::new(ServerId(1)), directories.unwrap());
         settings.client_address = ([127, 0, 0, 1], 0).into();
+        settings.replica.config.seed = [7; 32];
         (settings.keeps_seed, settings.replica.config.segment_bytes) = (keeps_seed, 1 << 20);
         let server = Server::spawn(settings).unwrap();
         assert!(server.wait_until_serving(std::time::Duration::from_secs(60)));

@@ -33,3 +33,20 @@ pub use wal::{
     self, Bytes, Directory, Disk, DiskOp, DiskTask, File, Finding, FreeSpace, Lane, Position,
     Replay, TaskId, VectoredBytes, VectoredTask,
 };
+
+/// A `SharedLog` offers no way to snapshot "everything so far", which would include the entries of
+/// other threads.
+///
+/// ```compile_fail
+/// fn checkpoint(log: &wal_fs::SharedLog) {
+///     let _ = log.snapshot(b"state");
+/// }
+/// ```
+///
+/// ```compile_fail
+/// fn checkpoint(log: &wal_fs::SharedLog) {
+///     let _ = log.position();
+/// }
+/// ```
+#[cfg(doctest)]
+struct NoSnapshotWithoutAPosition;

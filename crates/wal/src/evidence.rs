@@ -10,7 +10,8 @@ pub struct Evidence<'a> {
     pub loss: Option<Loss>,
     /// The stored promise, if it can be read.
     pub promise: Option<Promise>,
-    /// Server only. See [`crate::Wal::run_standalone`].
+    /// See [`crate::Wal::run_standalone`].
+    #[doc(hidden)]
     pub ran_standalone: bool,
     /// See [`crate::Wal::recovered_history`].
     pub history: &'a [u8],

@@ -200,7 +200,11 @@ impl Run {
 
     fn snapshot(&mut self, through: Option<Position>, state: &[u8]) -> Outcome {
         match (&mut self.queue, through) {
-            (Some(queue), _) => self.log.snapshot_with_queue(queue, through, state),
+            (Some(queue), Some(position)) => self.log.snapshot_with_queue(queue, position, state),
+            (Some(queue), None) => {
+                self.log.append_queue(queue)?;
+                self.log.snapshot(state)
+            }
             (None, Some(position)) => self.log.snapshot_through(position, state),
             (None, None) => self.log.snapshot(state),
         }
@@ -450,7 +454,7 @@ fn a_full_volume_keeps_the_queue_until_a_snapshot_makes_room() {
             queue.position()
         });
         assert_eq!(log.append_queue(&mut queue), Err(LogError::Full));
-        log.snapshot_with_queue(&mut queue, Some(written[0]), b"first")
+        log.snapshot_with_queue(&mut queue, written[0], b"first")
             .unwrap();
         assert_eq!(queue.bytes(), 3 * 5048);
 
@@ -459,7 +463,7 @@ fn a_full_volume_keeps_the_queue_until_a_snapshot_makes_room() {
         } else {
             written[400]
         };
-        log.snapshot_with_queue(&mut queue, Some(through), b"second")
+        log.snapshot_with_queue(&mut queue, through, b"second")
             .unwrap();
         assert_eq!(queue.bytes(), 0);
         let later = written.into_iter().chain(queued).filter(|it| *it > through);
@@ -472,7 +476,9 @@ fn a_log_that_is_only_a_snapshot_is_refused_without_it() {
     let (mut log, _) = open(MemDisk::default());
     let mut queue = log.queue();
     queue.push([1].into());
-    log.snapshot_with_queue(&mut queue, None, b"state").unwrap();
+    let position = queue.position();
+    log.snapshot_with_queue(&mut queue, position, b"state")
+        .unwrap();
     let mut disk = log.into_disk().0;
     disk.lose(&disk.snapshots()[0]);
     let refused = BlockingLog::open(Volume(disk, MIB), 7);

@@ -62,6 +62,7 @@ pub enum Note {
         leader: ServerId,
     },
     /// The leader steps down for [`crate::io::Input::SkipEpochs`].
+    #[doc(hidden)]
     EpochsSkipped {
         /// The last epoch that is skipped.
         last: zk_types::Epoch,

@@ -104,7 +104,7 @@ pub enum Op<'a> {
         /// Expected version, −1 for any.
         version: i32,
     },
-    /// Delete an empty container or a TTL node; only the server itself asks for it.
+    /// Delete an empty container or a TTL node. ZooKeeper accepts this from no client.
     DeleteContainer {
         /// Node.
         path: RawPath<'a>,

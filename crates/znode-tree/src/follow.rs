@@ -9,7 +9,8 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use zk_types::{SessionId, Txn, TxnHeader, WallTime};
 
-/// # Server only: following another ensemble
+/// Following another ensemble.
+#[doc(hidden)]
 impl Tree {
     /// Applies the next committed transaction of another ensemble, as [`Tree::apply`] does. The end
     /// of a session deletes all its ephemeral nodes, because some releases do not list them.

@@ -7,7 +7,8 @@ use alloc::vec::Vec;
 use core::slice;
 use zk_types::{KeeperTxn, Txn, TxnHeader, mutant};
 
-/// Server only: how far [`Tree::apply_step`] has got in a transaction. The default is its start.
+/// How far [`Tree::apply_step`] has got in a transaction. The default is its start.
+#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Progress {
     /// The results of the finished parts, without their paths.
@@ -45,7 +46,8 @@ impl Progress {
     }
 }
 
-/// # Server only: applying a transaction in steps
+/// Applying a transaction in steps.
+#[doc(hidden)]
 impl Tree {
     /// Like [`Tree::apply`], but changes at most one node and its parent. Returns whether the
     /// transaction is complete. Until then, do not serve reads, prepare requests or begin a

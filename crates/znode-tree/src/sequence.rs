@@ -14,6 +14,7 @@ const WARNING_FROM: u32 = 1 << 30;
 /// operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub struct HighSequence {
     /// The parent's path.
     pub path: Box<str>,

@@ -5,7 +5,8 @@ use crate::preorder::Preorder;
 use crate::{AccessList, Tree};
 use zk_types::{NodeKind, StoredStat};
 
-/// Server only: a node with its persistent fields.
+/// A node with its persistent fields.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct StoredNode<'t> {
@@ -19,7 +20,8 @@ pub struct StoredNode<'t> {
     pub stat: StoredStat,
 }
 
-/// # Server only: exports
+/// Exports.
+#[doc(hidden)]
 impl Tree {
     /// Whether the tree has any TTL node.
     pub fn has_ttl_nodes(&self) -> bool {

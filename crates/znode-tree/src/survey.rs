@@ -22,7 +22,8 @@ const PATH_BYTES_MAX: usize = 256;
 /// What a sample costs, in visits of nodes.
 const SAMPLE_COST: usize = 32;
 
-/// Server only: a survey in progress or finished; see [`Tree::begin_survey`].
+/// A survey in progress or finished; see [`Tree::begin_survey`].
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Survey {
     next: NodeIndex,
@@ -87,7 +88,8 @@ impl Survey {
     }
 }
 
-/// # Server only: measuring subtrees
+/// Measuring subtrees.
+#[doc(hidden)]
 impl Tree {
     /// Begins to measure the subtrees.
     pub fn begin_survey(&self) -> Survey {

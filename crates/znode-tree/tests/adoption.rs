@@ -9,7 +9,7 @@ use zk_types::{
     WallTime, Zxid,
 };
 use znode_tree::strategies::op;
-use znode_tree::{Adoption, Before, Misfit, Requester, Tree, TreeConfig};
+use znode_tree::{Adoption, Before, Misfit, Tree, TreeConfig};
 
 /// Whether an operation is one of Apache's.
 fn is_apache(op: &Op<'_>) -> bool {
@@ -34,7 +34,7 @@ impl Writer {
                 return;
             };
             let identities = superuser();
-            let requester = Requester::new(SessionId(session), &identities);
+            let requester = Sender::new(SessionId(session), &identities);
             self.server.now += 1;
             if self.server.prepare(&requester, &op).is_ok() {
                 self.log.extend(self.server.queue.last().cloned());
@@ -137,7 +137,7 @@ fn ephemerals_of_ended_sessions_are_removed() {
     let mut server = Server::new();
     server.write(&create("/mine", EPHEMERAL)).unwrap();
     server
-        .write_as(&Requester::new(OTHER, &[]), &create("/other", EPHEMERAL))
+        .write_as(&Sender::new(OTHER, &[]), &create("/other", EPHEMERAL))
         .unwrap();
     let finished = |adoption: Adoption| adoption.finish(Zxid(9), |session| session == ME).unwrap();
     let tree = finished(imported(&server.tree, ""));

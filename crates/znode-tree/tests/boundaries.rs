@@ -2,21 +2,20 @@
 
 use crate::support::*;
 use zk_types::{CreateOp, ErrorCode, Op, WallTime, Zxid};
-use znode_tree::{Loader, Refusal, Requester, Restoration, TreeConfig};
+use znode_tree::{Loader, Refusal, Restoration, TreeConfig};
 
 #[test]
 fn a_pending_close_frees_exactly_the_memory_of_its_ephemerals() {
-    let (mut server, other) = (Server::new(), Requester::new(OTHER, &[]));
+    let (mut server, other) = (Server::new(), Sender::new(OTHER, &[]));
     let node = CreateOp {
         acl: raw(&[acl(3, "world", "anyone")]),
         ..CreateOp::new("/a", b"123").ephemeral()
     };
     server.write(&Op::Create(node)).unwrap();
+    let used = server.tree.memory_bytes();
+    server.pending().limit_memory(Some(used));
     server
-        .pending
-        .limit_memory(Some(server.tree.memory_bytes()));
-    server
-        .prepare(&Requester::new(ME, &[]), &Op::CloseSession)
+        .prepare(&Sender::new(ME, &[]), &Op::CloseSession)
         .unwrap();
     let freed = 3 + 256 + 128 + "worldanyone".len();
     let mut create = |bytes| server.prepare(&other, &create_with("/b", &"x".repeat(bytes)));
@@ -33,7 +32,7 @@ fn collecting_ephemerals_continues_where_it_stopped() {
     for path in ["/a", "/b", "/c"] {
         server.write(&create(path, EPHEMERAL)).unwrap();
     }
-    let steps = [(); 2].map(|()| server.tree.collect_ephemerals(&mut server.pending, ME, 2));
+    let steps = [(); 2].map(|()| server.tree.collect_ephemerals(ME, 2));
     assert_eq!(steps, [false, true]);
 }
 
@@ -103,13 +102,10 @@ fn restoring_the_limits_of_a_quota_recounts_its_usage() {
     server.write(&delete(LIMITS, -1)).unwrap();
     server.make("/a/b");
     (0..5).for_each(|_| restoration.look(&server.tree, usize::MAX));
-    let (tree, at) = (&mut server.tree, (Zxid(server.next), WallTime(0)));
-    let txn = tree.prepare_restoration(&mut server.pending, at, &restoration.take().unwrap());
-    tree.apply(
-        &zk_types::TxnHeader::new(ME, at.0, at.1),
-        &txn.unwrap(),
-        &mut |_| {},
-    );
+    let header = zk_types::TxnHeader::new(ME, Zxid(server.next), WallTime(0));
+    let tree = &mut server.tree;
+    let txn = tree.prepare_restoration(&header, &restoration.take().unwrap());
+    tree.apply(&header, &txn.unwrap(), &mut |_| {});
     let usage = tree.get_data(STATS, &[]).unwrap().0.unwrap();
     assert_eq!(&usage[..], b"count=2,bytes=0");
 

@@ -3,7 +3,7 @@
 
 use crate::support::*;
 use zk_types::{CreateCall, CreateOp, ErrorCode, Op, Perms, RawAcl, SessionId};
-use znode_tree::{EphemeralRight, Refusal, Requester, TreeConfig};
+use znode_tree::{EphemeralRight, Refusal, TreeConfig};
 
 fn all_but(denied: Perms) -> i32 {
     Perms::ALL.0 & !denied.0
@@ -130,10 +130,8 @@ fn create_checks_flags_then_ttl_support_then_ttl_then_session_then_path() {
 #[test]
 fn a_local_session_is_denied_ephemerals_before_the_path_check() {
     let mut server = Server::new();
-    let local = Requester {
-        ephemerals: EphemeralRight::Denied,
-        ..Requester::new(ME, &[])
-    };
+    let mut local = Sender::new(ME, &[]);
+    local.rights.ephemerals = EphemeralRight::Denied;
     for flags in [EPHEMERAL, EPHEMERAL_SEQUENTIAL] {
         server.rejects_as(
             &local,
@@ -154,7 +152,7 @@ fn a_local_session_is_denied_ephemerals_before_the_path_check() {
         .write_as(&local, &create("/fine", PERSISTENT))
         .unwrap();
     for session in [SessionId::NONE, SessionId(i64::MIN), SessionId(-1 << 56)] {
-        let odd = Requester::new(session, &[]);
+        let odd = Sender::new(session, &[]);
         assert_eq!(
             server.write_as(&odd, &create("/odd", EPHEMERAL)),
             Err(Refusal::Error(ErrorCode::BadArguments)),
@@ -311,14 +309,19 @@ fn delete_container_checks_path_node_children_kind() {
 }
 
 #[test]
-fn the_server_itself_needs_neither_session_nor_permission_to_reap() {
+fn only_the_server_itself_needs_no_permission_to_reap() {
     let mut server = Server::new();
     server.write(&create("/c", CONTAINER)).unwrap();
     server
         .write(&set_acl("/", &[acl(1, "world", "anyone")], -1))
         .unwrap();
-    let reaper = expired_session(SessionId::NONE);
-    server.write_as(&reaper, &delete_container("/c")).unwrap();
+    let op = delete_container("/c");
+    server.rejects(&op, ErrorCode::NoAuth);
+    for session in [ME, SessionId::NONE] {
+        server.rejects_as(&expired_session(session), &op, ErrorCode::SessionExpired);
+    }
+    let reaper = Sender::new(SessionId::NONE, &[]);
+    server.write_as(&reaper, &op).unwrap();
 }
 
 #[test]
@@ -331,7 +334,7 @@ fn a_version_that_would_become_minus_one_becomes_zero() {
     assert_eq!(server.stat("/zookeeper/config").version, -1);
     assert_eq!(server.stat("/zookeeper/config").aversion, -1);
     let superuser = superuser();
-    let requester = Requester::new(ME, &superuser);
+    let requester = Sender::new(ME, &superuser);
     let stat = server
         .write_as(&requester, &set("/zookeeper/config", "x", -1))
         .unwrap()

@@ -1,12 +1,12 @@
 //! Methods that serve other users of the crate, and that a server rarely or never calls.
 
 use crate::support::*;
-use znode_tree::{AccessList, ErrorCode, Op, Refusal, Requester, Restoration};
-use znode_tree::{TxnHeader, WallTime, Zxid};
+use znode_tree::Zxid;
+use znode_tree::{AccessList, ErrorCode, Op, Refusal, Restoration};
 
 #[test]
-fn cleared_changes_no_longer_affect_requests() {
-    let (mut server, me) = (Server::new(), Requester::new(ME, &[]));
+fn discarded_changes_no_longer_affect_requests() {
+    let (mut server, me) = (Server::new(), Sender::new(ME, &[]));
     server.make("/kept");
     let ops = [
         create("/e", EPHEMERAL),
@@ -18,17 +18,24 @@ fn cleared_changes_no_longer_affect_requests() {
     let [first, second] = [(); 2].map(|()| {
         server.next = 2;
         ops.iter().for_each(|op| server.prepare(&me, op).unwrap());
-        assert_eq!(server.pending.closing_sessions(), 1);
-        assert!(!server.pending.is_empty() && server.pending.len() >= ops.len());
-        server.pending.limit_memory(Some(0));
-        server.pending.clear();
+        assert_eq!(server.pending().closing_sessions(), 1);
+        assert!(!server.pending().is_empty() && server.pending().len() >= ops.len());
+        server.tree.discard_prepared();
         assert_eq!(
-            (server.pending.len(), server.pending.closing_sessions()),
+            (server.pending().len(), server.pending().closing_sessions()),
             (0, 0)
         );
         std::mem::take(&mut server.queue)
     });
     assert_eq!(first, second);
+}
+
+#[test]
+fn the_memory_limit_outlasts_the_discarded_changes() {
+    let mut server = Server::new();
+    server.pending().limit_memory(Some(0));
+    server.tree.discard_prepared();
+    server.rejects(&create("/a", PERSISTENT), ErrorCode::QuotaExceeded);
 }
 
 #[test]
@@ -50,25 +57,15 @@ fn a_snapshot_is_under_way_until_its_end_is_read_or_it_is_abandoned() {
 
 #[test]
 fn one_request_may_create_a_ttl_znode_while_they_are_disabled() {
-    let (mut server, me) = (Server::new(), Requester::new(ME, &[]));
+    let (mut server, mut me) = (Server::new(), Sender::new(ME, &[]));
     server.write(&create("/c", CONTAINER)).unwrap();
     server.write(&create("/e", EPHEMERAL)).unwrap();
     let op = create_ttl("/c/t", TTL, 100);
     server.rejects(&op, ErrorCode::Unimplemented);
     assert!(!server.tree.has_ttl_nodes());
 
-    let (zxid, time, pending) = (Zxid(server.next), WallTime(0), &mut server.pending);
-    let txn = server
-        .tree
-        .prepare_with_ttl_nodes(pending, &me, zxid, time, &op);
-    let header = TxnHeader {
-        session: ME,
-        cxid: 0,
-        zxid,
-        time,
-    };
-    server.queue.push((header, txn.unwrap()));
-    server.next += 1;
+    me.rights.ttl_nodes = true;
+    server.prepare(&me, &op).unwrap();
     server.make("/later");
     assert!(server.tree.has_ttl_nodes());
     server.write(&delete("/c/t", -1)).unwrap();

@@ -29,7 +29,7 @@ fn every_chunk_size_gives_the_same_snapshot() {
 
 #[test]
 fn a_step_of_no_nodes_does_nothing_and_an_unlimited_one_finishes() {
-    let Server { tree, pending, .. } = &mut populated();
+    let Server { tree, .. } = &mut populated();
     let (mut walk, mut survey) = (tree.begin_walk("/a", &[]).unwrap(), tree.begin_survey());
     for (nodes_max, paths) in [(0, 0), (usize::MAX, 2)] {
         let (mut listed, is_over) = (0, nodes_max > 0);
@@ -39,7 +39,7 @@ fn a_step_of_no_nodes_does_nothing_and_an_unlimited_one_finishes() {
         });
         assert_eq!((listed, walk.is_over()), (paths, is_over));
         assert_eq!(tree.continue_survey(&mut survey, nodes_max), is_over);
-        assert_eq!(tree.collect_ephemerals(pending, ME, nodes_max), is_over);
+        assert_eq!(tree.collect_ephemerals(ME, nodes_max), is_over);
         let page = tree.children_page("/a", &[], None, nodes_max).unwrap();
         assert_eq!(page.names.len(), paths.max(1));
     }
@@ -69,11 +69,11 @@ fn writes_accept_any_limits() {
         ..TreeConfig::new([1, 2])
     });
     server.rejects(&create_with("/a", "x"), ErrorCode::BadArguments);
-    server.pending.limit_memory(Some(0));
+    server.pending().limit_memory(Some(0));
     server.rejects(&create("/a", PERSISTENT), ErrorCode::QuotaExceeded);
-    server.pending.reserve_memory(u64::MAX);
+    server.pending().reserve_memory(u64::MAX);
     server.make("/a");
-    server.pending.limit_memory(Some(u64::MAX));
+    server.pending().limit_memory(Some(u64::MAX));
     server.make("/a/b");
     let delete_all = |nodes_max| {
         let path = Some("/a".into());

@@ -2,12 +2,12 @@
 
 use crate::support::*;
 use zk_types::{CreateCall, CreateOp, ErrorCode, Op, SessionId, Txn, WallTime, Zxid};
-use znode_tree::{ChangeKind, ReapLimits, Refusal, Requester, Tree};
+use znode_tree::{ChangeKind, ReapLimits, Refusal, Tree};
 
 #[test]
 fn closing_a_session_deletes_what_it_owns_and_nothing_else() {
     let mut server = Server::new();
-    let other = Requester::new(OTHER, &[]);
+    let other = Sender::new(OTHER, &[]);
     server.make("/p");
     server.write(&create("/p/mine", EPHEMERAL)).unwrap();
     server.write(&create("/top", EPHEMERAL)).unwrap();
@@ -40,7 +40,7 @@ fn closing_a_session_deletes_what_it_owns_and_nothing_else() {
 #[test]
 fn a_closing_session_takes_its_pending_ephemerals_with_it() {
     let mut server = Server::new();
-    let me = Requester::new(ME, &[]);
+    let me = Sender::new(ME, &[]);
     server.write(&create("/applied", EPHEMERAL)).unwrap();
     server.write(&create("/gone", EPHEMERAL)).unwrap();
     server.prepare(&me, &create("/pending", EPHEMERAL)).unwrap();
@@ -79,7 +79,7 @@ fn a_closing_session_takes_its_pending_ephemerals_with_it() {
 #[test]
 fn a_session_may_be_closed_twice() {
     let mut server = Server::new();
-    let me = Requester::new(ME, &[]);
+    let me = Sender::new(ME, &[]);
     server.write(&create("/e", EPHEMERAL)).unwrap();
     server.prepare(&me, &Op::CloseSession).unwrap();
     server.prepare(&me, &Op::CloseSession).unwrap();
@@ -247,7 +247,7 @@ fn a_childless_ttl_node_is_due_once_unmodified_for_its_ttl() {
 #[test]
 fn a_pending_write_prevents_reaping() {
     let mut server = Server::with_ttl_nodes();
-    let me = Requester::new(ME, &[]);
+    let me = Sender::new(ME, &[]);
     server.write(&create("/c", CONTAINER)).unwrap();
     server.write(&create_ttl("/t", TTL, 100)).unwrap();
     server.now = 5_000;
@@ -266,7 +266,7 @@ fn a_pending_write_prevents_reaping() {
 #[test]
 fn a_recreated_container_is_not_reaped() {
     let mut server = Server::new();
-    let me = Requester::new(ME, &[]);
+    let me = Sender::new(ME, &[]);
     server.write(&create("/c", CONTAINER)).unwrap();
     server.make("/c/x");
     server.write(&delete("/c/x", -1)).unwrap();

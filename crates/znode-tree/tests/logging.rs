@@ -1,12 +1,12 @@
 //! Transactions as bytes, and the short way to make requests.
 
 use znode_tree::{Acl, Bytes, CreateOp, CreateTxn, ErrorCode, KeeperTxn, NodeKind, Op, Txn};
-use znode_tree::{Pending, Refusal, Requester, SessionId, Tree, TreeConfig, WallTime, Zxid};
+use znode_tree::{Refusal, Requester, SessionId, Tree, TreeConfig, TxnHeader, WallTime, Zxid};
 
 fn prepare(op: &Op<'_>) -> Result<Txn, Refusal> {
-    let requester = Requester::new(SessionId(7), &[]);
-    let tree = Tree::new(TreeConfig::new([1, 2]));
-    tree.prepare(&mut Pending::new(), &requester, Zxid(1), WallTime(0), op)
+    let header = TxnHeader::new(SessionId(7), Zxid(1), WallTime(0));
+    let mut tree = Tree::new(TreeConfig::new([1, 2]));
+    tree.prepare(&header, &Requester::new(&[], Ok(())), op)
 }
 
 fn create(op: CreateOp<'_>) -> CreateTxn {

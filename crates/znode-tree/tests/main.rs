@@ -5,6 +5,7 @@ mod adoption;
 mod boundaries;
 mod check_order;
 mod embedding;
+mod epochs;
 mod extremes;
 #[path = "../examples/in_memory.rs"]
 mod in_memory;

@@ -2,7 +2,7 @@
 
 use crate::support::*;
 use zk_types::{Acl, CreateCall, CreateOp, ErrorCode, Op, SessionId, WallTime, Zxid};
-use znode_tree::{Refusal, Requester, Restoration};
+use znode_tree::{Refusal, Restoration};
 
 const FULL: ErrorCode = ErrorCode::QuotaExceeded;
 
@@ -11,17 +11,14 @@ const NODE: u64 = 194;
 
 fn leave_room(server: &mut Server, bytes: i64) {
     let limit = server.tree.memory_bytes().checked_add_signed(bytes);
-    server.pending.limit_memory(limit);
+    server.pending().limit_memory(limit);
 }
 
 #[test]
 fn pending_writes_count_up_to_the_last_byte() {
     let mut server = Server::new();
-    let (before, anyone) = (
-        server.tree.memory_bytes(),
-        Requester::new(SessionId(1), &[]),
-    );
-    server.pending.limit_memory(Some(before + 2 * NODE + 3));
+    let (before, anyone) = (server.tree.memory_bytes(), Sender::new(SessionId(1), &[]));
+    server.pending().limit_memory(Some(before + 2 * NODE + 3));
     let full = Err(Refusal::Error(FULL));
     server.prepare(&anyone, &create_with("/a", "1")).unwrap();
     assert_eq!(server.prepare(&anyone, &create_with("/b", "123")), full);
@@ -29,9 +26,9 @@ fn pending_writes_count_up_to_the_last_byte() {
     assert_eq!(server.prepare(&anyone, &set("/a", "12", -1)), full);
     server.prepare(&anyone, &delete("/b", -1)).unwrap();
     server.prepare(&anyone, &set("/a", "12", -1)).unwrap();
-    assert_eq!(server.pending.take_memory_refusals(), 2);
+    assert_eq!(server.pending().take_memory_refusals(), 2);
     server.apply_all();
-    assert!(server.pending.is_empty());
+    assert!(server.pending().is_empty());
     assert_eq!(server.tree.memory_bytes(), before + NODE + 2);
 }
 
@@ -40,7 +37,7 @@ fn above_the_limit_only_growth_is_refused() {
     let mut server = Server::new();
     server.write(&create_with("/a", "123")).unwrap();
     server.write(&create_with("/b", "123")).unwrap();
-    server.pending.limit_memory(Some(0));
+    server.pending().limit_memory(Some(0));
     let if_missing = |path| {
         Op::Create(CreateOp {
             call: CreateCall::IfNotExists,
@@ -122,10 +119,8 @@ fn a_restore_needs_room() {
     let steps = restoration.take().unwrap();
     for (room, outcome) in [(196, Err(FULL)), (197, Ok(()))] {
         leave_room(&mut server, room);
-        let moment = (Zxid(1), WallTime(1));
-        let prepared = server
-            .tree
-            .prepare_restoration(&mut server.pending, moment, &steps);
+        let header = zk_types::TxnHeader::new(ME, Zxid(1), WallTime(1));
+        let prepared = server.tree.prepare_restoration(&header, &steps);
         assert_eq!(prepared.map(drop), outcome);
     }
 }
@@ -156,9 +151,9 @@ fn leaks_leave_the_reserve_to_locks_and_repairs() {
         let mut server = Server::new();
         server.make("/leak");
         leave_room(&mut server, 0);
-        server.pending.reserve_memory(64 << 10);
+        server.pending().reserve_memory(64 << 10);
         for index in 0..300 {
-            let leaker = Requester::new(SessionId(100 + index % sessions), identities);
+            let leaker = Sender::new(SessionId(100 + index % sessions), identities);
             let outcome = server.prepare(&leaker, &create(&format!("/leak/{index}"), flags));
             assert!(index < 250 || outcome == Err(Refusal::Error(FULL)));
             if index % 4 == 0 {
@@ -180,7 +175,7 @@ fn leaks_leave_the_reserve_to_locks_and_repairs() {
         let fence = set_acl("/leak", &[acl(9, "world", "anyone")], -1);
         server.rejects(&fence, FULL);
         server
-            .write_as(&Requester::new(SessionId(2), &root), &fence)
+            .write_as(&Sender::new(SessionId(2), &root), &fence)
             .unwrap();
     }
 }
@@ -192,7 +187,7 @@ fn a_leak_of_containers_leaves_room_for_the_parents_of_locks() {
     let mut server = Server::new();
     server.make("/leak");
     leave_room(&mut server, 0);
-    server.pending.reserve_memory(1 << 20);
+    server.pending().reserve_memory(1 << 20);
     let leak = |index: &u32| {
         server
             .write(&create(&format!("/leak/{index}"), CONTAINER))
@@ -208,9 +203,9 @@ fn a_crowd_that_leaks_ephemerals_leaves_room_for_the_container_of_a_lock() {
     let mut server = Server::new();
     server.make("/leak");
     leave_room(&mut server, 0);
-    server.pending.reserve_memory(64 << 10);
+    server.pending().reserve_memory(64 << 10);
     for index in 0..500 {
-        let leaker = Requester::new(SessionId(100 + index % 47), &[]);
+        let leaker = Sender::new(SessionId(100 + index % 47), &[]);
         let outcome = server.write_as(&leaker, &create(&format!("/leak/{index}"), EPHEMERAL));
         assert!(index < 400 || outcome.is_err());
     }

@@ -16,7 +16,7 @@ use proptest::prelude::*;
 use reference::{Model, RequestContext};
 use zk_types::{ErrorCode, Identity, Op, SessionId, Txn, TxnHeader, WallTime, Zxid};
 use znode_tree::strategies::op;
-use znode_tree::{ReapLimits, Requester, Tree, TreeConfig};
+use znode_tree::{ReapLimits, Tree, TreeConfig};
 
 /// The digest identity that the ACLs of [`op`] name.
 const USER: &str = "u:Jq7wMyA/w2Vd5WIDAKdu4OIIFEQ=";
@@ -147,9 +147,9 @@ impl Harness {
         let closing = self.server.queue.iter().any(|(header, txn)| {
             header.session == session && matches!(txn, Txn::CloseSession { .. })
         });
-        let mut requester = Requester::new(session, identities);
+        let mut requester = Sender::new(session, identities);
         if self.model.closed.contains(&session) && !closing {
-            requester.session_check = Err(ErrorCode::SessionExpired);
+            requester.rights.session_check = Err(ErrorCode::SessionExpired);
         }
         let expected = self.model.request(context, op);
         let prepared = self.server.prepare(&requester, op);

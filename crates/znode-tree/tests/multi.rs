@@ -2,7 +2,7 @@
 
 use crate::support::*;
 use zk_types::{CreateCall, CreateOp, ErrorCode, KeeperOp, Op, SessionId, Zxid};
-use znode_tree::{Refusal, Requester};
+use znode_tree::Refusal;
 
 fn multi(ops: Vec<Op<'static>>) -> Op<'static> {
     Op::Multi(ops)
@@ -62,7 +62,7 @@ fn a_failed_multi_returns_a_code_per_operation() {
 #[test]
 fn a_failed_multi_leaves_nothing_behind() {
     let mut server = Server::new();
-    let me = Requester::new(ME, &[]);
+    let me = Sender::new(ME, &[]);
     server.make("/p");
     server.prepare(&me, &create("/p/s", SEQUENTIAL)).unwrap();
     let ops = vec![
@@ -135,10 +135,8 @@ fn an_undecodable_operation_fails_the_whole_multi() {
 fn a_session_that_moved_fails_the_whole_and_one_that_expired_fails_its_operation() {
     let mut server = Server::new();
     let ops = multi(vec![create("/a", PERSISTENT), create("/b", PERSISTENT)]);
-    let moved = Requester {
-        session_check: Err(ErrorCode::SessionMoved),
-        ..Requester::new(ME, &[])
-    };
+    let mut moved = Sender::new(ME, &[]);
+    moved.rights.session_check = Err(ErrorCode::SessionMoved);
     server.rejects_as(&moved, &ops, ErrorCode::SessionMoved);
     let expired = expired_session(ME);
     let codes = vec![
@@ -272,12 +270,12 @@ fn creating_quotas_on_large_subtrees_is_throttled() {
         panic!("the multi was not rejected")
     };
     assert!(codes.contains(&Some(ErrorCode::BadArguments)));
-    server.pending.renew_effort();
+    server.pending().renew_effort();
     assert!(server.write(&toggle_quota(many, 100)).is_ok());
 }
 
 #[test]
-fn recursive_deletes_are_throttled_after_expensive_rejections() {
+fn recursive_deletes_are_throttled_after_expensive_rejections_only_if_the_budget_is_renewed() {
     let mut server = Server::new();
     let make = |server: &mut Server, top: &str, count: usize| {
         server.make(top);
@@ -295,11 +293,19 @@ fn recursive_deletes_are_throttled_after_expensive_rejections() {
         make(&mut server, top, count);
     }
     let refused = Err(Refusal::Error(ErrorCode::NotEmpty));
-    for _ in 0..100 {
-        assert_eq!(server.write(&remove("/all")), refused);
-    }
+    let spend = |server: &mut Server| {
+        for _ in 0..100 {
+            assert_eq!(server.write(&remove("/all")), refused);
+        }
+    };
+    spend(&mut server);
+    server.write(&remove("/some")).unwrap();
+
+    make(&mut server, "/some", 2_000);
+    server.pending().renew_effort();
+    spend(&mut server);
     assert_eq!(server.write(&remove("/some")), refused);
     server.write(&remove("/few")).unwrap();
-    server.pending.renew_effort();
+    server.pending().renew_effort();
     server.write(&remove("/some")).unwrap();
 }

@@ -2,7 +2,7 @@
 
 use crate::support::*;
 use zk_types::{Acl, CreateCall, CreateOp, ErrorCode, Identity, KeeperOp, Op, Perms};
-use znode_tree::{Refusal, Requester, Restriction, TreeConfig};
+use znode_tree::{Refusal, Restriction, TreeConfig};
 
 const DIRECTORY: &str = "/zookeeper/quota/app";
 const LIMITS: &str = "/zookeeper/quota/app/zookeeper_limits";
@@ -27,7 +27,7 @@ fn with_quota() -> Server {
     let mut server = with_app();
     for path in [DIRECTORY, LIMITS, STATS] {
         let op = create(path, PERSISTENT);
-        server.write_as(&Requester::new(ME, &alice()), &op).unwrap();
+        server.write_as(&Sender::new(ME, &alice()), &op).unwrap();
     }
     server
 }
@@ -40,10 +40,10 @@ fn needs_admin(server: fn() -> Server, op: &Op<'_>) {
     let code = ErrorCode::NoAuth;
     let expected = [Refusal::Error(code), Refusal::Multi(vec![Some(code)])];
     assert!(expected.contains(&refusal), "{op:?}: {refusal}");
-    let restriction = refusing.pending.take_restriction();
+    let restriction = refusing.pending().take_restriction();
     assert_eq!(restriction, Some(Restriction::QuotaAdmin), "{op:?}");
     for identities in [alice(), superuser()] {
-        let outcome = server().write_as(&Requester::new(ME, &identities), op);
+        let outcome = server().write_as(&Sender::new(ME, &identities), op);
         assert!(outcome.is_ok(), "{op:?}: {outcome:?}");
     }
 }
@@ -134,7 +134,7 @@ fn the_nearest_existing_ancestor_stands_in_for_a_missing_target() {
 
 #[test]
 fn pending_changes_of_the_target_count() {
-    let (anonymous, limits) = (Requester::new(ME, &[]), create(LIMITS, PERSISTENT));
+    let (anonymous, limits) = (Sender::new(ME, &[]), create(LIMITS, PERSISTENT));
     let mut server = Server::new();
     server.make(DIRECTORY);
     let multi = Op::Multi(vec![create_acl("/app", &owned()), limits.clone()]);
@@ -145,7 +145,7 @@ fn pending_changes_of_the_target_count() {
     server.rejects(&limits, ErrorCode::NoAuth);
     server.apply_all();
     let (alice, opening) = (alice(), set_acl("/app", &Acl::open(), -1));
-    let owner = Requester::new(ME, &alice);
+    let owner = Sender::new(ME, &alice);
     server.prepare(&owner, &opening).unwrap();
     server.write(&limits).unwrap();
 }
@@ -155,10 +155,10 @@ fn the_acls_of_the_quota_still_bind_the_administrator() {
     let (mut server, alice) = (with_quota(), alice());
     let closing = set_acl(LIMITS, &[Acl::world(Perms::READ)], -1);
     let operator = superuser();
-    let operator = Requester::new(ME, &operator);
+    let operator = Sender::new(ME, &operator);
     server.write_as(&operator, &closing).unwrap();
     let raise = set(LIMITS, "count=99", -1);
-    server.rejects_as(&Requester::new(ME, &alice), &raise, ErrorCode::NoAuth);
+    server.rejects_as(&Sender::new(ME, &alice), &raise, ErrorCode::NoAuth);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use crate::support::*;
 use zk_types::{ErrorCode, Op};
-use znode_tree::{Refusal, Requester, TreeConfig};
+use znode_tree::{Refusal, TreeConfig};
 
 const LIMITS: &str = "/zookeeper/quota/q/zookeeper_limits";
 const STATS: &str = "/zookeeper/quota/q/zookeeper_stats";
@@ -101,7 +101,7 @@ fn a_soft_limit_refuses_nothing() {
 #[test]
 fn pending_writes_count_against_a_hard_limit() {
     let mut server = enforcing();
-    let me = Requester::new(ME, &[]);
+    let me = Sender::new(ME, &[]);
     server.make("/q");
     activate(
         &mut server,
@@ -127,7 +127,7 @@ fn pending_writes_count_against_a_hard_limit() {
 #[test]
 fn pending_usage_may_sum_to_zero_while_partly_settled() {
     let mut server = enforcing();
-    let me = Requester::new(ME, &[]);
+    let me = Sender::new(ME, &[]);
     server.make("/q");
     activate(&mut server, "count=-1,bytes=-1=;countHardLimit=9");
     server.prepare(&me, &create_with("/q/a", "")).unwrap();
@@ -224,7 +224,7 @@ fn creating_a_stats_node_returns_the_stat_of_the_written_data() {
 
 #[test]
 fn a_quota_begins_changes_and_ends_only_when_that_is_applied() {
-    let (mut server, me) = (enforcing(), Requester::new(ME, &[]));
+    let (mut server, me) = (enforcing(), Sender::new(ME, &[]));
     let exceeded = Err(Refusal::Error(ErrorCode::QuotaExceeded));
     server.make("/q");
     server.make("/zookeeper/quota/q");
@@ -247,17 +247,26 @@ fn a_quota_begins_changes_and_ends_only_when_that_is_applied() {
 }
 
 #[test]
-fn an_applied_write_counts_once_even_before_it_is_settled() {
-    let (mut server, me) = (enforcing(), Requester::new(ME, &[]));
+fn an_applied_write_counts_once_while_later_ones_are_pending() {
+    let (mut server, me) = (enforcing(), Sender::new(ME, &[]));
     server.make("/q");
     server.make("/q/a");
     activate(&mut server, "countHardLimit=2");
     for op in [delete("/q/a", -1), create("/q/b", PERSISTENT)] {
         server.prepare(&me, &op).unwrap();
     }
-    let (header, txn) = server.queue.remove(0);
-    server.tree.apply(&header, &txn, &mut |_| {});
-    let (zxid, op) = (zk_types::Zxid(server.next), create("/q/c", PERSISTENT));
-    let prepared = (server.tree).prepare(&mut server.pending, &me, zxid, header.time, &op);
+    server.apply();
+    let prepared = server.prepare(&me, &create("/q/c", PERSISTENT));
     assert_eq!(prepared, Err(Refusal::Error(ErrorCode::QuotaExceeded)));
+}
+
+#[test]
+fn a_report_that_nobody_takes_ends_with_the_next_transaction() {
+    let mut server = Server::new();
+    server.make("/q");
+    activate(&mut server, "count=1");
+    server.make("/q/a");
+    assert_eq!(server.tree.clone().take_quotas_passed().len(), 1);
+    server.make("/other");
+    assert_eq!(server.tree.take_quotas_passed().len(), 0);
 }

@@ -3,7 +3,7 @@
 use crate::support::*;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
-use znode_tree::{Adoption, CreateOp, ErrorCode, Identity, Op, Perms, Requester, Tree, TreeConfig};
+use znode_tree::{Adoption, CreateOp, ErrorCode, Identity, Op, Perms, Tree, TreeConfig};
 
 /// The kind of a write, its target among the existing znodes, and a number for its details.
 type Step = (u8, usize, u8);
@@ -39,7 +39,7 @@ fn grow(steps: &[Step]) -> Tree {
         server.now += 1;
         let session = [ME, OTHER][usize::from(number % 2)];
         if server
-            .prepare(&Requester::new(session, &identities), &op)
+            .prepare(&Sender::new(session, &identities), &op)
             .is_ok()
         {
             let (header, txn) = &server.queue[0];

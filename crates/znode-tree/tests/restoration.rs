@@ -4,7 +4,7 @@ use crate::support::*;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use zk_types::{Acl, ErrorCode, Op, SessionId, TxnHeader, WallTime, Zxid};
-use znode_tree::{Loader, Obstacle, Pending, Restoration, RestoreStep, Tree, TreeConfig};
+use znode_tree::{Loader, Obstacle, Restoration, RestoreStep, Tree, TreeConfig};
 
 /// The fields of a node that a restore sets.
 #[derive(Clone, Debug, PartialEq)]
@@ -119,16 +119,8 @@ fn copy(server: &mut Server, backup: &Tree, root: &str, target: &str) -> [usize;
 }
 
 fn apply(server: &mut Server, steps: &[RestoreStep]) -> Result<(), ErrorCode> {
-    let (zxid, time) = (Zxid(server.next), WallTime(server.now));
-    let prepared = server
-        .tree
-        .prepare_restoration(&mut server.pending, (zxid, time), steps);
-    let header = TxnHeader {
-        session: zk_types::SessionId::NONE,
-        cxid: 0,
-        zxid,
-        time,
-    };
+    let header = TxnHeader::new(SessionId::NONE, Zxid(server.next), WallTime(server.now));
+    let prepared = server.tree.prepare_restoration(&header, steps);
     server.queue.push((header, prepared?));
     server.next += 1;
     server.apply();
@@ -214,7 +206,7 @@ fn live_ephemerals_and_their_parents_are_kept() {
     assert_eq!(restoration.counts().deleted, 1, "only /new/one can go");
     let refused = apply(&mut server, &steps).unwrap_err();
     assert_eq!(refused, ErrorCode::NoChildrenForEphemerals);
-    assert!(server.pending.is_empty());
+    assert!(server.pending().is_empty());
     server.write(&delete("/locks", -1)).unwrap();
     restore(&mut server, &backup, "/", usize::MAX);
     let restored = nodes(&server.tree);
@@ -397,17 +389,9 @@ fn restore_subtree_within(
             return Err(obstacle.clone());
         }
         for step in restoration.take().unwrap() {
-            let (zxid, time) = (Zxid(server.tree.last_zxid().0 + 1), WallTime(1));
-            let mut pending = Pending::new();
-            let txn = server
-                .tree
-                .prepare_restoration(&mut pending, (zxid, time), &[step]);
-            let header = TxnHeader {
-                session: SessionId::NONE,
-                cxid: 0,
-                zxid,
-                time,
-            };
+            let zxid = Zxid(server.tree.last_zxid().0 + 1);
+            let header = TxnHeader::new(SessionId::NONE, zxid, WallTime(1));
+            let txn = server.tree.prepare_restoration(&header, &[step]);
             server.tree.apply(&header, &txn.unwrap(), &mut |_| {});
             peak = peak.max(server.tree.memory_bytes());
         }

@@ -5,7 +5,7 @@ use zk_types::{
     Acl, CreateOp, CreateTxn, ErrorCode, Identity, NodeKind, Op, Perms, SessionId, Stat, Txn,
     TxnHeader, WallTime, Zxid,
 };
-use znode_tree::{ChangeKind, Refusal, Requester, Tree};
+use znode_tree::{ChangeKind, Refusal, Tree};
 
 const ZERO: Stat = Stat {
     czxid: Zxid(0),
@@ -218,7 +218,7 @@ fn the_built_in_nodes_are_ordinary_but_for_deletion() {
 #[test]
 fn a_pipelined_acl_of_the_root_is_seen_by_the_next_creation() {
     let mut server = Server::new();
-    let me = Requester::new(ME, &[]);
+    let me = Sender::new(ME, &[]);
     server
         .prepare(&me, &set_acl("/", &[acl(1, "world", "anyone")], -1))
         .unwrap();
@@ -253,7 +253,7 @@ fn the_counter_of_sequential_names_counts_every_creation_and_no_deletion() {
 #[test]
 fn pipelined_sequential_creations_see_each_other() {
     let mut server = Server::new();
-    let me = Requester::new(ME, &[]);
+    let me = Sender::new(ME, &[]);
     server.prepare(&me, &create("/p", PERSISTENT)).unwrap();
     for _ in 0..3 {
         server.prepare(&me, &create("/p/s-", SEQUENTIAL)).unwrap();
@@ -287,7 +287,7 @@ fn sequential_creates_are_rejected_after_the_last_number() {
     };
     server.next += 1;
     server.tree.apply(&header, &txn, &mut |_| {});
-    let (next, requester) = (create("/p/s-", SEQUENTIAL), Requester::new(ME, &[]));
+    let (next, requester) = (create("/p/s-", SEQUENTIAL), Sender::new(ME, &[]));
     let (rejected, code) = (
         Refusal::Error(ErrorCode::BadArguments),
         ErrorCode::BadArguments,
@@ -318,12 +318,12 @@ fn a_parent_is_reported_once_half_of_its_sequence_numbers_are_used() {
         let mut server = Server::new();
         server.tree.age_root(age);
         server.write(&create("/s-", SEQUENTIAL)).unwrap();
-        let high = server.pending.take_high_sequence();
+        let high = server.pending().take_high_sequence();
         assert_eq!(server.tree.high_sequences(), high.as_slice());
         let start = high.map(|it| it.to_string().split(" of ").next().unwrap().to_owned());
         assert_eq!(start, left.map(|left| format!("/ has {left}")));
         server.make("/plain");
-        assert_eq!(server.pending.take_high_sequence(), None);
+        assert_eq!(server.pending().take_high_sequence(), None);
     }
 }
 
@@ -394,7 +394,7 @@ fn changes_are_reported_in_notification_order() {
 fn a_change_carries_the_acl_for_checking_watchers() {
     let mut server = Server::new();
     let own = [acl(31, "digest", "u:h")];
-    let me = Requester::new(ME, &[]);
+    let me = Sender::new(ME, &[]);
     server.prepare(&me, &create_acl("/a", &own)).unwrap();
     server.prepare(&me, &delete("/a", -1)).unwrap();
     for (kind, (header, txn)) in [ChangeKind::Created, ChangeKind::Deleted]
@@ -519,7 +519,7 @@ fn listings_check_the_acl_of_each_child() {
 fn only_the_super_user_creates_markers_of_a_restore() {
     let mut server = Server::new();
     let identities = superuser();
-    let admin = Requester::new(zk_types::SessionId(1), &identities);
+    let admin = Sender::new(zk_types::SessionId(1), &identities);
     for path in ["/zookeeper/restoring", "/zookeeper/restoring/%2Fapp"] {
         server.rejects(&create(path, 0), ErrorCode::NoAuth);
         server.write_as(&admin, &create(path, 0)).unwrap();
@@ -531,7 +531,7 @@ fn only_the_super_user_creates_markers_of_a_restore() {
 fn only_the_caller_can_refuse_a_session_whose_close_is_applied() {
     let (mut server, lock) = (Server::new(), create("/lock", EPHEMERAL));
     server
-        .prepare(&Requester::new(ME, &[]), &Op::CloseSession)
+        .prepare(&Sender::new(ME, &[]), &Op::CloseSession)
         .unwrap();
     server.rejects(&lock, ErrorCode::SessionExpired);
     server.apply_all();

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::mem::discriminant;
 use zk_types::{CreateOp, ErrorCode, Op, Txn, WallTime, Zxid};
 use znode_tree::strategies::{op, path};
-use znode_tree::{Pending, Refusal, Requester, Tree, TreeConfig, TxnHeader};
+use znode_tree::{Refusal, Requester, Tree, TreeConfig, TxnHeader};
 
 /// Prepares and applies the requests one by one, on a new tree.
 fn outcomes(ops: &[Op<'_>]) -> Vec<Result<Txn, Refusal>> {
@@ -19,9 +19,9 @@ fn outcomes(ops: &[Op<'_>]) -> Vec<Result<Txn, Refusal>> {
     let outcome = |(zxid, op)| {
         let (header, from) = (
             TxnHeader::new(ME, Zxid(zxid), WallTime(0)),
-            Requester::new(ME, &[]),
+            Requester::new(&[], Ok(())),
         );
-        let txn = tree.prepare(&mut Pending::new(), &from, header.zxid, header.time, op)?;
+        let txn = tree.prepare(&header, &from, op)?;
         tree.apply(&header, &txn, &mut |_| {});
         Ok(txn)
     };

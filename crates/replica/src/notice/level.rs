@@ -59,7 +59,6 @@ impl Notice {
             | Notice::ReplacedFilesKept { .. }
             | Notice::NotWhole(_)
             | Notice::SaslUnavailable { .. }
-            | Notice::DefaultSeed
             | Notice::ShellMistake(_)
             | Notice::UnsafeSetting(_) => Level::Warn,
             Notice::Diverged { .. }

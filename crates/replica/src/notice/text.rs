@@ -230,7 +230,6 @@ impl fmt::Display for Notice {
                  sasl.usersFile or a JAAS file, or turn SASL off in the client \
                  (-Dzookeeper.sasl.client=false)"
             ),
-            Notice::DefaultSeed => f.write_str("has the default seed; give it a random one"),
             Notice::RestartNeeded => f.write_str(&advice(&Need::Restart, &[])),
             Notice::ShellMistake(mistake) => mistake.fmt(f),
             Notice::UnsafeSetting(setting) => setting.fmt(f),

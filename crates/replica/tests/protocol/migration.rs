@@ -16,7 +16,7 @@ use zk_types::{
     Acl, CreateCall, CreateOp, CreateTxn, Epoch, ErrorCode, NodeKind, Op, Promise, ServerId,
     SessionId, Standing, Txn, TxnHeader, WallTime, Zxid,
 };
-use znode_tree::{Pending, Requester, Tree, TreeConfig};
+use znode_tree::{Requester, Tree, TreeConfig};
 
 const EPOCH: Epoch = Epoch(5);
 
@@ -109,11 +109,8 @@ impl Migrating {
         let opcode = OpCode::from_code(int_at(request, 12)).expect("a known operation");
         assert_ne!(opcode, OpCode::Create2, "release 3.4 would close the link");
         let op = decode_op(opcode, &request[16..], usize::MAX).expect("a whole request");
-        let requester = Requester::new(header.session, &[]);
-        let (pending, zxid) = (&mut Pending::new(), header.zxid);
-        let prepared = self
-            .tree
-            .prepare(pending, &requester, zxid, header.time, &op);
+        let zxid = header.zxid;
+        let prepared = (self.tree).prepare(&header, &Requester::new(&[], Ok(())), &op);
         let txn = prepared.expect("it can be done");
         self.tree.apply(&header, &txn, &mut |_| {});
         self.last = zxid;

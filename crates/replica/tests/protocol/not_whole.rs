@@ -88,17 +88,26 @@ fn run_in_an_old_shell(server: &mut Replica, disk: &mut MemoryDisk) -> Vec<Notic
 }
 
 #[test]
-fn a_shell_that_sets_no_seed_and_ignores_a_restart_is_told_of_both() {
+fn a_shell_that_sets_no_seed_is_refused_before_the_disk_is_touched() {
+    let (mut disk, now) = (MemoryDisk::default(), Instant::ZERO);
+    let refused = Replica::start(Config::new(ServerId(1)), &mut disk, now, wall(now)).err();
+    assert!(matches!(refused, Some(replica::StartError::ZeroSeed)));
+    assert!(disk == MemoryDisk::default());
+}
+
+#[test]
+fn a_shell_that_ignores_a_restart_is_told() {
     let whole = stopped().copy_of_disk(0);
     let mut disk = whole.clone();
     disk.files.remove(&in_log("promise"));
     let mut settings = replica::Settings::from(Config::new(ServerId(1)));
+    settings.config.seed = [7; 32];
     settings.members = membership(&[1, 2, 3], &[]);
     let server = Replica::start(settings, &mut disk, Instant::ZERO, wall(Instant::ZERO));
     let mut disk = whole.clone();
     let notices = run_in_an_old_shell(&mut server.expect("it starts"), &mut disk);
     assert!(disk == whole);
-    assert!(notices.contains(&Notice::DefaultSeed) && notices.contains(&Notice::RestartNeeded));
+    assert!(notices.contains(&Notice::RestartNeeded));
     let asks = |it: &&Notice| matches!(it, Notice::Waiting { need, .. } if *need == Need::Restart);
     assert!(notices.iter().filter(asks).count() > 1, "{notices:?}");
 }

@@ -12,7 +12,13 @@ const SECOND: Duration = Duration::from_secs(1);
 
 /// With the shipped timeouts. The fixture passes `ClientSent` only when a test asks for it.
 fn start() -> Standalone {
-    Standalone::start_on(MemoryDisk::default(), Settings::new(ServerId(1)))
+    Standalone::start_on(MemoryDisk::default(), shipped())
+}
+
+fn shipped() -> Settings {
+    let mut settings = Settings::new(ServerId(1));
+    settings.config.seed = [7; 32];
+    settings
 }
 
 fn mistakes(notices: &[Notice]) -> Vec<ShellMistake> {
@@ -42,7 +48,7 @@ fn a_link_number_of_the_shells_own_is_named() {
 /// Checks a standalone server and a member, whose shell passes one input at each deadline.
 fn assert_named(input: fn() -> Input<'static>, expected: &[ShellMistake]) {
     for members in [Default::default(), membership(&[1, 2, 3], &[])] {
-        let mut settings = Settings::new(ServerId(1));
+        let mut settings = shipped();
         settings.members = members;
         let (mut disk, mut now) = (MemoryDisk::default(), replica::Instant::ZERO);
         let mut server = Replica::start(settings, &mut disk, now, wall(now)).expect("it starts");

@@ -11,7 +11,8 @@ use zk_types::{Instant, SessionId, mutant};
 /// near the leader has failed, and a distant one takes its place in the quorum.
 const CONFIRMATIONS_PER_TIMEOUT: u32 = 7;
 
-/// Server only: one server's reports to its leader, and what their confirmations allow.
+/// One server's reports to its leader, and what their confirmations allow.
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Lease {
     tick: Duration,
@@ -29,6 +30,7 @@ pub struct Lease {
 /// A report of active sessions to the leader.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub struct Report {
     /// The caller's name for it.
     pub tag: u64,

@@ -12,7 +12,8 @@ fn page(format: Format, names: &[&str]) -> String {
     let home = tempfile::tempdir().unwrap();
     let directories = DataDirectories::open(home.path(), home.path(), WhenMissing::Create).unwrap();
     let (mut disk, clock) = (FileDisk::new(directories), Clock::start());
-    let config = Config::new(ServerId(1));
+    let mut config = Config::new(ServerId(1));
+    config.seed = [7; 32];
     let server = Replica::start(config, &mut disk, clock.now(), clock.wall()).unwrap();
     let mut page = Page::new(format, names);
     for metric in server.metrics().iter().chain(&server.durations()) {

@@ -106,7 +106,7 @@ impl<D: Disk> BlockingLog<D> {
     }
 
     /// Replaces the entries up to `through` with `state`, whether they are in the log or still in
-    /// `queue`. `None` means all entries.
+    /// `queue`.
     ///
     /// Then appends and syncs the rest of the queue. Entries that do not fit stay queued, which is
     /// not an error.
@@ -116,13 +116,10 @@ impl<D: Disk> BlockingLog<D> {
     pub fn snapshot_with_queue(
         &mut self,
         queue: &mut EntryQueue,
-        through: Option<Position>,
+        through: Position,
         state: &[u8],
     ) -> Result<(), LogError<D::Error>> {
-        match through {
-            Some(position) => self.snapshot_prefix(queue, position, state)?,
-            None => self.write_snapshot(self.history_through(queue, queue.zxid), state)?,
-        }
+        self.snapshot_prefix(queue, through, state)?;
         match self.append_queue(queue) {
             Ok(()) | Err(LogError::Full) => self.sync(),
             Err(error) => Err(error),

@@ -59,7 +59,7 @@ impl<D: Disk> BlockingLog<D> {
     }
 
     /// The history up to `zxid`. It ends elsewhere if neither the log nor `queue` has that record.
-    pub(super) fn history_through(&self, queue: &EntryQueue, zxid: Zxid) -> SnapshotMeta {
+    fn history_through(&self, queue: &EntryQueue, zxid: Zxid) -> SnapshotMeta {
         let mut meta = self.end.clone();
         if zxid > meta.zxid {
             let queued = queue

@@ -271,7 +271,7 @@ fn a_snapshot_may_end_on_either_side_of_the_last_counter() {
         if !is_queued {
             log.append_queue(&mut queue).unwrap();
         }
-        log.snapshot_with_queue(&mut queue, Some(positions[through]), b"state")
+        log.snapshot_with_queue(&mut queue, positions[through], b"state")
             .unwrap();
         let (_, replay) = BlockingLog::open(log.into_disk(), 7).unwrap();
         assert_eq!(replay.snapshot_position, Some(positions[through]));

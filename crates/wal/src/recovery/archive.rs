@@ -12,8 +12,8 @@ use crate::{Disk, SnapshotSink, Wal, WalConfig};
 use alloc::vec::Vec;
 use zk_types::{Epoch, Record, SnapshotId, Zxid, mutant};
 
-/// Server only: the snapshots and the log of a stopped server. Damage may split them into several
-/// [`Span`]s.
+/// The snapshots and the log of a stopped server. Damage may split them into several [`Span`]s.
+#[doc(hidden)]
 pub struct Archive<'d, D: Disk> {
     access: Access<'d, D>,
     storage_id: u64,
@@ -31,7 +31,8 @@ pub struct Archive<'d, D: Disk> {
     start: RecordId,
 }
 
-/// Server only: a state, and the records that follow it without a gap.
+/// A state, and the records that follow it without a gap.
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Span {

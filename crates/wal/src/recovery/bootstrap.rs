@@ -10,7 +10,8 @@ use crate::{DataIdentity, Directory, Disk, DiskOp, File, Wal, WalConfig};
 use alloc::vec::Vec;
 use zk_types::{Epoch, Promise, SnapshotMeta, Standing};
 
-/// Server only: why a data directory cannot be bootstrapped from a snapshot.
+/// Why a data directory cannot be bootstrapped from a snapshot.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum FoundError<E> {
@@ -25,7 +26,8 @@ pub enum FoundError<E> {
     Unusable(#[from] RecoveryError<E>),
 }
 
-/// # Server only: creating data directories (offline)
+/// Creating data directories (offline).
+#[doc(hidden)]
 impl Wal {
     /// Initializes empty directories for `identity.server`, with a snapshot as their only contents.
     /// A [`crate::SnapshotSink`] later receives `body`. Like [`Wal::refound`], this bootstraps an

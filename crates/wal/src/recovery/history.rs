@@ -6,7 +6,8 @@ use crate::format::{history, manifest, names};
 use crate::{DataIdentity, Directory, Disk, DiskOp, Wal, WalConfig};
 use alloc::vec::Vec;
 
-/// # Server only: the history id (offline)
+/// The history id (offline).
+#[doc(hidden)]
 impl Wal {
     /// The last value of [`Wal::write_history`] in these directories; empty if there is none.
     /// Changes nothing.

@@ -11,7 +11,8 @@ use alloc::vec::Vec;
 /// The other one only shows that the log directory belongs to an import too.
 const DIRECTORIES: [Directory; 2] = [Directory::Data, Directory::Log];
 
-/// # Server only: imports (offline)
+/// Imports (offline).
+#[doc(hidden)]
 impl Wal {
     /// The names of the marker files of [`Wal::begin_import`] begin with this.
     pub const IMPORT_MARKER: &'static str = names::IMPORT_IN_PROGRESS;

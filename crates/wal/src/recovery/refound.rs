@@ -13,7 +13,7 @@ use alloc::string::String;
 use core::fmt;
 use zk_types::{Epoch, Promise, ServerId, Standing};
 
-/// Server only: why a server's data cannot bootstrap an ensemble.
+/// Why a server's data cannot bootstrap an ensemble.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RefoundError<E> {
     /// The directories hold no transaction.

@@ -18,7 +18,8 @@ use crate::format::{RecordId, as_u64, names};
 use core::fmt;
 use zk_types::{Zxid, mutant};
 
-/// Server only: why the end of a log without its manifest is unknown.
+/// Why the end of a log without its manifest is unknown.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum UnknownEnd {

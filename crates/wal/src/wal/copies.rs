@@ -70,7 +70,8 @@ impl Copies {
     }
 }
 
-/// # Server only: removing old files
+/// Removing old files.
+#[doc(hidden)]
 impl Wal {
     /// Whether [`Wal::release_old_files`] could have an effect.
     pub fn keeps_old_files(&self) -> bool {

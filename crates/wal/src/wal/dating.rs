@@ -11,7 +11,8 @@ use zk_types::{Record, Zxid};
 /// How many records of a segment are tried. Few in a row lack a time.
 const RECORDS_MAX: usize = 4;
 
-/// # Server only: the age of snapshots
+/// The age of snapshots.
+#[doc(hidden)]
 impl Wal {
     /// Pairs each snapshot's zxid, oldest first, with the time of a record in the first segment
     /// that follows it. Call this right after recovery. A segment that cannot be read has no time.

@@ -4,9 +4,8 @@ use super::{Note, Pending};
 use zk_types::{Violated, Zxid, invariants};
 
 impl Pending {
-    /// For the simulator. `applied` is the last complete transaction in the tree.
-    #[doc(hidden)]
-    pub fn check_invariants(&self, applied: Zxid, violated: &mut Violated) {
+    /// `applied` is the tree's last transaction.
+    pub(crate) fn check_invariants(&self, applied: Zxid, violated: &mut Violated) {
         let mut created = 0;
         let mut closing = 0;
         let mut growth = 0;

@@ -17,6 +17,15 @@ pub(super) struct Memory {
 }
 
 impl Memory {
+    /// The same limits, with nothing pending.
+    pub(super) fn limits(&self) -> Memory {
+        Memory {
+            bytes_max: self.bytes_max,
+            reserve: self.reserve,
+            ..Memory::default()
+        }
+    }
+
     pub(super) fn add_acl_nodes(&mut self, acl: AccessList, nodes: i64) {
         match self.acl_nodes.entry(acl) {
             Entry::Vacant(entry) => _ = entry.insert(nodes),
@@ -55,6 +64,7 @@ impl Pending {
     }
 
     /// The number of sessions with a pending `CloseSession`.
+    #[doc(hidden)]
     pub fn closing_sessions(&self) -> usize {
         self.closing.len()
     }

@@ -6,7 +6,8 @@ use alloc::sync::Arc;
 use serde::{Deserialize, Serialize};
 use zk_types::{Acl, Bytes, NodeKind, Zxid};
 
-/// Server only: one operation of a restore.
+/// One operation of a restore.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum RestoreStep {
@@ -18,7 +19,8 @@ pub enum RestoreStep {
     ContinueAfter(Zxid),
 }
 
-/// Server only: a node of a backup.
+/// A node of a backup.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestoredNode {
     pub(crate) path: Box<str>,

@@ -81,7 +81,8 @@ impl Tree {
     /// the containers that were used, then by when they became due.
     ///
     /// Nothing else deletes these nodes, so the leader calls this regularly. It prepares each
-    /// `DeleteContainer` like any write, and ignores a refusal: the node is in use again.
+    /// `DeleteContainer` with the session [`SessionId::NONE`](crate::SessionId::NONE), and ignores
+    /// a refusal: the node is in use again.
     ///
     /// The time is proportional to the number of returned paths. Source: `client-protocol.md` §6.7
     /// and §6.8.

@@ -14,7 +14,7 @@ use zk_types::{
     ErrorCode, Identity, KeeperOp, KeeperTxn, NodeKind, Op, Perms, SessionId, Txn, TxnHeader,
     WallTime, Zxid,
 };
-use znode_tree::{Loader, Pending, Progress, Refusal, Requester, TreeConfig, is_within};
+use znode_tree::{Loader, Progress, Refusal, Requester, Tree, TreeConfig, is_within};
 
 /// A session that never closes.
 const OPERATOR: SessionId = SessionId(15);
@@ -113,16 +113,14 @@ impl Leader {
             }
             Action::Other(step) => return self.applied.step(step),
         }
-        // A copy, because preparing would settle what the script has left unsettled.
-        let mut pending = self.applied.server.pending.clone();
-        self.compare_znodes(&mut pending);
-        self.compare_quotas(&mut pending);
-        self.compare_cleanup(&mut pending.clone());
-        self.compare_memory(&mut pending);
-        self.compare_subtree(&mut pending);
-        let mut violated = Vec::new();
-        pending.check_invariants(self.applied.server.tree.last_zxid(), &mut violated);
-        assert!(violated.is_empty(), "{violated:?}");
+        // The comparisons prepare requests that are never proposed.
+        let mut tree = self.applied.server.tree.clone();
+        self.compare_znodes(&mut tree);
+        self.compare_quotas(&mut tree);
+        self.compare_cleanup(&mut tree.clone());
+        self.compare_memory(&mut tree);
+        self.compare_subtree(&mut tree);
+        assert_consistent(&tree);
     }
 
     fn request(&mut self, client: usize, request: &Request, room: Option<i64>) {
@@ -158,23 +156,18 @@ impl Leader {
         room: Option<i64>,
     ) {
         let context = self.context(session, identities);
-        let mut pending = std::mem::take(&mut self.applied.server.pending);
-        pending.limit_memory(room.map(|room| self.memory_limit(room)));
-        let prepared = self.prepare(&mut pending, context, op);
-        self.applied.server.pending = pending;
+        let limit = room.map(|room| self.memory_limit(room));
+        let requester = self.requester(context);
+        let tree = &mut self.applied.server.tree;
+        tree.pending_mut().limit_memory(limit);
+        let prepared = tree.prepare(&header_of(context), &requester, op);
 
         self.latest.memory_room = room;
         let expected = self.latest.request(context, op);
 
         assert_eq!(prepared.as_ref().err(), expected.as_ref().err(), "{op:?}");
         if let (Ok(txn), Ok(reply)) = (prepared, expected) {
-            let header = TxnHeader {
-                session,
-                cxid: 0,
-                zxid: context.zxid,
-                time: context.time,
-            };
-            self.applied.server.queue.push((header, txn));
+            self.applied.server.queue.push((header_of(context), txn));
             self.applied.server.next += 1;
             self.latest.write_quota_stats();
             let after = Model {
@@ -198,16 +191,19 @@ impl Leader {
 
     fn prepare(
         &self,
-        pending: &mut Pending,
+        tree: &mut Tree,
         context: RequestContext<'_>,
         op: &Op<'_>,
     ) -> Result<Txn, Refusal> {
-        let mut requester = Requester::new(context.session, context.identities);
-        if self.applied.model.closed.contains(&context.session) {
-            requester.session_check = Err(ErrorCode::SessionExpired);
-        }
-        let tree = &self.applied.server.tree;
-        tree.prepare(pending, &requester, context.zxid, context.time, op)
+        tree.prepare(&header_of(context), &self.requester(context), op)
+    }
+
+    fn requester<'a>(&self, context: RequestContext<'a>) -> Requester<'a> {
+        let session_check = match self.applied.model.closed.contains(&context.session) {
+            true => Err(ErrorCode::SessionExpired),
+            false => Ok(()),
+        };
+        Requester::new(context.identities, session_check)
     }
 
     /// The limit that leaves `room` bytes after the pending transactions.
@@ -216,10 +212,10 @@ impl Leader {
     }
 
     fn collect(&mut self, session: SessionId, nodes_max: usize) {
-        let Server { tree, pending, .. } = &mut self.applied.server;
-        pending.take_prepared_nodes();
-        let is_complete = tree.collect_ephemerals(pending, session, nodes_max);
-        let visited = pending.take_prepared_nodes();
+        let tree = &mut self.applied.server.tree;
+        tree.pending_mut().take_prepared_nodes();
+        let is_complete = tree.collect_ephemerals(session, nodes_max);
+        let visited = tree.pending_mut().take_prepared_nodes();
         assert!(visited == nodes_max || is_complete && visited < nodes_max);
     }
 
@@ -229,7 +225,7 @@ impl Leader {
         if let Some(running) = &mut harness.running {
             running.since.push((header, txn.clone()));
         }
-        let Server { tree, pending, .. } = &mut harness.server;
+        let tree = &mut harness.server.tree;
         let result = if how == Applying::InSteps {
             let mut progress = Progress::default();
             while !tree.apply_step(&header, &txn, &mut progress, &mut |_| {}) {
@@ -247,10 +243,7 @@ impl Leader {
         };
         let (reply, model) = self.expected.pop_front().unwrap();
         assert_eq!(to_reply(&result), reply, "{txn:?}");
-        if how != Applying::WithoutSettling {
-            pending.settle(header.zxid);
-            assert!(pending.is_empty() || !self.expected.is_empty());
-        }
+        assert!(tree.pending_mut().is_empty() || !self.expected.is_empty());
         assert_consistent(tree);
         if !tree.is_snapshotting() {
             harness.restore();
@@ -261,7 +254,7 @@ impl Leader {
     }
 
     fn step_down(&mut self) {
-        self.applied.server.pending.clear();
+        self.applied.server.tree.discard_prepared();
         self.applied.server.queue.clear();
         self.expected.clear();
         self.quotas.clone_from(&self.applied.model.quotas);
@@ -269,8 +262,8 @@ impl Leader {
     }
 
     /// The leader sees the model's znodes, with their `Stat` and permissions, and no others.
-    fn compare_znodes(&self, pending: &mut Pending) {
-        let (tree, identities) = (&self.applied.server.tree, superuser());
+    fn compare_znodes(&self, tree: &mut Tree) {
+        let identities = superuser();
         let known = self
             .latest
             .nodes
@@ -295,7 +288,7 @@ impl Leader {
                 Perms::ADMIN,
             ] {
                 assert_eq!(
-                    tree.check_permission(pending, name, needed, &[]),
+                    tree.check_permission(name, needed, &[]),
                     node.and_then(|node| check_permission(
                         &node.acl,
                         needed,
@@ -313,12 +306,12 @@ impl Leader {
             }
         }
         let op = Op::Multi(checks);
-        let prepared = self.prepare(pending, self.context(OPERATOR, &identities), &op);
+        let prepared = self.prepare(tree, self.context(OPERATOR, &identities), &op);
         assert_eq!(prepared.err(), None, "{op:?}");
     }
 
     /// The leader knows each quota's usage to the byte. It checks that before the version.
-    fn compare_quotas(&self, pending: &mut Pending) {
+    fn compare_quotas(&self, tree: &mut Tree) {
         for quota in self.quotas.keys() {
             let Some(node) = self.latest.nodes.get(*quota) else {
                 continue;
@@ -332,19 +325,19 @@ impl Leader {
                 (fits + 1, ErrorCode::QuotaExceeded),
             ] {
                 let op = set(quota, &"x".repeat(bytes), -2);
-                let prepared = self.prepare(pending, self.context(OPERATOR, &superuser()), &op);
+                let prepared = self.prepare(tree, self.context(OPERATOR, &superuser()), &op);
                 assert_eq!(prepared.err(), Some(Refusal::Error(code)), "{op:?}");
             }
         }
     }
 
     /// Reaping, and the expiry of each session, would delete the right znodes now.
-    fn compare_cleanup(&self, pending: &mut Pending) {
+    fn compare_cleanup(&self, tree: &mut Tree) {
         let mut context = self.context(SessionId::NONE, &[]);
         // Parents come first, so no deletion changes a later answer.
         for (path, node) in &self.latest.nodes {
             if matches!(node.kind, NodeKind::Container | NodeKind::Ttl(_)) {
-                let prepared = self.prepare(pending, context, &delete_container(path));
+                let prepared = self.prepare(tree, context, &delete_container(path));
                 let expected = self.latest.check_reapable(path, context.time);
                 assert_eq!(
                     prepared.err(),
@@ -365,7 +358,7 @@ impl Leader {
                 .filter(|(_, node)| node.kind == kind);
             let paths = owned.map(|(path, _)| path.as_str().into()).collect();
             assert_eq!(
-                self.prepare(pending, context, &Op::CloseSession),
+                self.prepare(tree, context, &Op::CloseSession),
                 Ok(Txn::CloseSession { paths })
             );
             context.zxid.0 += 1;
@@ -373,7 +366,7 @@ impl Leader {
     }
 
     /// A recursive delete would find exactly the model's subtree.
-    fn compare_subtree(&self, pending: &mut Pending) {
+    fn compare_subtree(&self, tree: &mut Tree) {
         let names = self.latest.nodes.keys().rev().map(String::as_str);
         let paths: Vec<Box<str>> = names
             .filter(|path| is_within(path, "/a"))
@@ -388,13 +381,13 @@ impl Leader {
         // `compare_memory` has used the next zxid.
         context.zxid.0 += 1;
         assert_eq!(
-            self.prepare(pending, context, &op),
+            self.prepare(tree, context, &op),
             Ok(Txn::Keeper(KeeperTxn::DeleteRecursive { paths }))
         );
     }
 
     /// The leader predicts the memory, and a new znode's part of the reserve, to the byte.
-    fn compare_memory(&self, pending: &mut Pending) {
+    fn compare_memory(&self, tree: &mut Tree) {
         const RESERVE: u16 = 800;
         const NODE_BYTES: i64 = 194;
         let session = self.applied.sessions[self.expected.len() % 3];
@@ -415,10 +408,10 @@ impl Leader {
         let part = i64::from(RESERVE) * eighths / (8 + i64::try_from(similar).unwrap());
         let enough = self.memory_limit(NODE_BYTES - part);
         let full = Refusal::Error(ErrorCode::QuotaExceeded);
-        pending.reserve_memory(RESERVE.into());
+        tree.pending_mut().reserve_memory(RESERVE.into());
         for (limit, expected) in [(enough - 1, Some(full)), (enough, None)] {
-            pending.limit_memory(Some(limit));
-            let prepared = self.prepare(pending, self.context(session, &[]), &create("/p", flags));
+            tree.pending_mut().limit_memory(Some(limit));
+            let prepared = self.prepare(tree, self.context(session, &[]), &create("/p", flags));
             assert_eq!(
                 prepared.err(),
                 expected,
@@ -426,6 +419,10 @@ impl Leader {
             );
         }
     }
+}
+
+fn header_of(context: RequestContext<'_>) -> TxnHeader {
+    TxnHeader::new(context.session, context.zxid, context.time)
 }
 
 fn creations(txn: &Txn, kind: NodeKind) -> usize {

@@ -151,6 +151,10 @@ impl Model {
             }
             Op::DeleteContainer { path } => {
                 let path = path.as_deref().unwrap();
+                self.check_session(context)?;
+                if context.session != SessionId::NONE {
+                    check_permission(&self.node(parent(path))?.acl, Perms::DELETE, context)?;
+                }
                 self.check_reapable(path, context.time)?;
                 self.remove_childless(context, path)
             }

@@ -46,7 +46,6 @@ pub(super) enum Applying {
     Whole,
     /// A running snapshot advances between the steps.
     InSteps,
-    WithoutSettling,
 }
 
 #[derive(Clone, Debug)]
@@ -274,11 +273,7 @@ fn client() -> impl Strategy<Value = usize> {
 }
 
 fn apply() -> impl Strategy<Value = Action> {
-    let how = select(&[
-        Applying::Whole,
-        Applying::InSteps,
-        Applying::WithoutSettling,
-    ]);
+    let how = select(&[Applying::Whole, Applying::InSteps]);
     (1..4_usize, how).prop_map(|(count, how)| Action::Apply(count, how))
 }
 

@@ -32,10 +32,24 @@ pub const TTL_SEQUENTIAL: i32 = 6;
 pub const ME: SessionId = SessionId(0x0100_0000_0000_0001);
 pub const OTHER: SessionId = SessionId(0x0200_0000_0000_0002);
 
+/// A session with its rights.
+#[derive(Clone, Copy)]
+pub struct Sender<'a> {
+    pub session: SessionId,
+    pub rights: Requester<'a>,
+}
+
+impl<'a> Sender<'a> {
+    /// A live session.
+    pub fn new(session: SessionId, identities: &'a [Identity]) -> Self {
+        let rights = Requester::new(identities, Ok(()));
+        Sender { session, rights }
+    }
+}
+
 /// A leader that applies prepared transactions, at once or later.
 pub struct Server {
     pub tree: Tree,
-    pub pending: Pending,
     pub queue: Vec<(TxnHeader, Txn)>,
     pub next: u64,
     pub now: i64,
@@ -69,7 +83,6 @@ impl Server {
     pub fn with(config: TreeConfig) -> Self {
         Server {
             tree: Tree::new(config),
-            pending: Pending::new(),
             queue: Vec::new(),
             next: 1,
             now: 1_000,
@@ -84,33 +97,22 @@ impl Server {
         })
     }
 
-    pub fn prepare(&mut self, requester: &Requester<'_>, op: &Op<'_>) -> Result<(), Refusal> {
-        let (zxid, time) = (Zxid(self.next), WallTime(self.now));
-        let before = fingerprint(&self.pending);
-        match self
-            .tree
-            .prepare(&mut self.pending, requester, zxid, time, op)
-        {
+    pub fn pending(&mut self) -> &mut Pending {
+        self.tree.pending_mut()
+    }
+
+    pub fn prepare(&mut self, from: &Sender<'_>, op: &Op<'_>) -> Result<(), Refusal> {
+        let header = TxnHeader::new(from.session, Zxid(self.next), WallTime(self.now));
+        let before = fingerprint(self.pending());
+        match self.tree.prepare(&header, &from.rights, op) {
             Ok(txn) => {
                 self.next += 1;
-                let session = requester.session;
-                self.queue.push((
-                    TxnHeader {
-                        session,
-                        cxid: 0,
-                        zxid,
-                        time,
-                    },
-                    txn,
-                ));
+                self.queue.push((header, txn));
                 Ok(())
             }
             Err(refusal) => {
-                assert_eq!(
-                    fingerprint(&self.pending),
-                    before,
-                    "a refusal leaves no trace"
-                );
+                let after = fingerprint(self.pending());
+                assert_eq!(after, before, "a refusal leaves no trace");
                 Err(refusal)
             }
         }
@@ -124,9 +126,8 @@ impl Server {
             changes.push((change.kind, change.path.into()));
         });
         let reply = to_reply(&applied);
-        self.pending.settle(header.zxid);
         if self.queue.is_empty() {
-            assert!(self.pending.is_empty());
+            assert!(self.pending().is_empty());
         }
         reply
     }
@@ -137,12 +138,8 @@ impl Server {
         }
     }
 
-    pub fn write_as(
-        &mut self,
-        requester: &Requester<'_>,
-        op: &Op<'_>,
-    ) -> Result<WriteOutcome, Refusal> {
-        self.prepare(requester, op)?;
+    pub fn write_as(&mut self, from: &Sender<'_>, op: &Op<'_>) -> Result<WriteOutcome, Refusal> {
+        self.prepare(from, op)?;
         while self.queue.len() > 1 {
             self.apply();
         }
@@ -151,7 +148,7 @@ impl Server {
 
     /// Executes a write as session [`ME`], without identities.
     pub fn write(&mut self, op: &Op<'_>) -> Result<WriteOutcome, Refusal> {
-        self.write_as(&Requester::new(ME, &[]), op)
+        self.write_as(&Sender::new(ME, &[]), op)
     }
 
     /// Asserts that the write fails with `code`.
@@ -161,7 +158,7 @@ impl Server {
     }
 
     #[track_caller]
-    pub fn rejects_as(&mut self, from: &Requester<'_>, op: &Op<'_>, code: ErrorCode) {
+    pub fn rejects_as(&mut self, from: &Sender<'_>, op: &Op<'_>, code: ErrorCode) {
         assert_eq!(self.write_as(from, op), Err(Refusal::Error(code)), "{op:?}");
     }
 
@@ -200,21 +197,23 @@ impl Server {
     }
 }
 
-/// The pending notes, independent of the order in a hash table, and without the count of refusals.
+/// The pending notes, independent of the order in a hash table, and without what a refusal notes.
 fn fingerprint(pending: &Pending) -> Vec<String> {
     let text = format!("{pending:?}");
     let fingerprint = text.split(['{', '}', '[', ']', ',']).map(str::trim);
-    let fingerprint = fingerprint.filter(|token| !token.starts_with("refusals: "));
+    let is_change = |token: &&str| {
+        let others = ["refusals: ", "last_request: ", "epoch_start: "];
+        !others.iter().any(|field| token.starts_with(field))
+    };
+    let fingerprint = fingerprint.filter(is_change);
     let mut fingerprint: Vec<String> = fingerprint.map(String::from).collect();
     fingerprint.sort();
     fingerprint
 }
 
-pub fn expired_session(session: SessionId) -> Requester<'static> {
-    Requester {
-        session_check: Err(ErrorCode::SessionExpired),
-        ..Requester::new(session, &[])
-    }
+pub fn expired_session(session: SessionId) -> Sender<'static> {
+    let rights = Requester::new(&[], Err(ErrorCode::SessionExpired));
+    Sender { session, rights }
 }
 
 pub fn superuser() -> [Identity; 1] {

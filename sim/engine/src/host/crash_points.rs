@@ -36,7 +36,9 @@ pub(crate) fn crash_points<T>(
 impl Host {
     /// The crash points of the next start of a server that is down.
     pub(crate) fn recovery_crash_points(&self, settings: &Settings) -> Vec<u32> {
-        let server = self.server_settings(settings);
+        let mut server = self.server_settings(settings);
+        // A host has no seed before its first start. The disk's operations do not depend on it.
+        server.config.seed = [1; 32];
         crash_points(&self.disk, |disk| {
             Replica::start(server, disk, Instant::default(), WallTime(0)).is_ok()
         })

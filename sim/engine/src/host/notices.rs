@@ -82,7 +82,6 @@ fn client_notice_text(notice: &Notice) -> String {
             Unproven::Demanded => format!("rejected an unauthenticated request from {ip}"),
         },
         Notice::RestartNeeded => "finds that its files have changed".to_owned(),
-        Notice::DefaultSeed => "has the default seed".to_owned(),
         Notice::SaslUnavailable { ip, .. } => format!("has no SASL users for {ip}"),
         Notice::LongAnswer { ip, path, bytes } => {
             format!("sent {ip} an oversized reply of {bytes} bytes for {path}")

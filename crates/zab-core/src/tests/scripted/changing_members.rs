@@ -60,8 +60,7 @@ fn a_change_is_impossible_with_unsafe_settings_or_votes_that_cannot_be_counted()
     assert!(!is_impossible(|_| {}, voters([1, 2])));
     assert!(is_impossible(|_| {}, voters([])));
     assert!(is_impossible(|_| {}, voters(256..=265)));
-    let edits: [fn(&mut Settings); 4] = [
-        |it| it.readmits_itself = true,
+    let edits: [fn(&mut Settings); 3] = [
         |it| it.reconfigurable = false,
         |it| it.ensemble = Ensemble::Standalone,
         |it| it.ensemble = config(1, 1).ensemble,
@@ -82,7 +81,7 @@ fn the_members_of_the_snapshot_replace_the_listed_ones() {
 }
 
 #[test]
-fn a_sole_voter_that_may_have_grown_does_not_lead_without_its_promise_and_log() {
+fn a_sole_voter_that_may_have_grown_does_not_lead_without_its_promise() {
     let leads_with_and_without_log = |settings: &Settings| {
         [&[z(1, 0)][..], &[]].map(|log| {
             let disk = recovered(log, promise(1, Standing::Amnesiac));
@@ -90,10 +89,19 @@ fn a_sole_voter_that_may_have_grown_does_not_lead_without_its_promise_and_log() 
             zab.next_zxid().is_some()
         })
     };
-    let mut settings = member_of(1, &voters([1]));
-    assert_eq!(leads_with_and_without_log(&settings), [true, true]);
-    settings.reconfigurable = true;
-    assert_eq!(leads_with_and_without_log(&settings), [true, false]);
-    settings = changing(voters([1]));
-    assert_eq!(leads_with_and_without_log(&settings), [false, false]);
+    for settings in [member_of(1, &voters([1])), changing(voters([1]))] {
+        assert_eq!(leads_with_and_without_log(&settings), [false, false]);
+    }
+}
+
+/// Such a record would take effect without a quorum of the old members.
+#[test]
+#[should_panic(expected = "only the protocol marks members as refounded")]
+fn proposed_members_cannot_pass_for_refounded_ones() {
+    let mut machine = Machine::new(changing(voters([1])), Recovered::default());
+    assert!(machine.zab.next_zxid().is_some());
+    machine.step(Input::ProposeMembers {
+        members: voters([2]),
+        payload: crate::ConfigRecord::REFOUNDED.into(),
+    });
 }

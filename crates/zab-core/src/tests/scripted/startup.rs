@@ -17,40 +17,24 @@ fn a_promise_older_than_the_log_makes_the_server_amnesiac() {
 }
 
 #[test]
-fn a_sole_voter_readmits_itself() {
-    let start = |standing, voters| {
+fn only_a_standalone_server_readmits_itself() {
+    let alone = Membership::parse("server.1=a:1:2").unwrap();
+    let start = |ensemble: &Ensemble, standing| {
+        let settings = Settings::recommended(ServerId(1), ensemble.clone(), History::default());
         let lost = recovered(&[z(1, 0)], promise(1, standing));
-        Machine::new(config(1, voters), lost).zab.summary()
+        let summary = Machine::new(settings, lost).zab.summary();
+        (
+            summary.standing,
+            matches!(summary.role, Role::Leading { .. }),
+        )
     };
-    assert_eq!(start(Standing::Amnesiac, 1).standing, Standing::Member);
-    assert!(matches!(
-        start(Standing::Amnesiac, 1).role,
-        Role::Leading { .. }
-    ));
-    assert_eq!(start(Standing::Amnesiac, 2).standing, Standing::Amnesiac);
-    assert_eq!(start(Standing::Damaged, 1).standing, Standing::Damaged);
-}
-
-#[test]
-fn a_snapshot_alone_does_not_make_a_sole_voter() {
-    let members = |text| Membership::parse(text).unwrap();
-    let alone = members("server.1=a:1:2\nversion=100000001");
-    let grown = members("server.1=a:1:2\nserver.2=b:1:2\nversion=100000009");
-    for (listed, standing) in [(&alone, Standing::Member), (&grown, Standing::Amnesiac)] {
-        let mut settings = member_of(1, listed);
-        settings.snapshot_members = Some(alone.clone());
-        let machine = Machine::new(settings, recovered(&[], promise(1, Standing::Amnesiac)));
-        assert_eq!(machine.zab.summary().standing, standing);
+    let (amnesiac, damaged) = (Standing::Amnesiac, Standing::Damaged);
+    let standalone = Ensemble::Standalone;
+    assert_eq!(start(&standalone, amnesiac), (Standing::Member, true));
+    assert_eq!(start(&standalone, damaged), (damaged, false));
+    for ensemble in [Ensemble::Members(alone), config(1, 1).ensemble] {
+        assert_eq!(start(&ensemble, amnesiac), (amnesiac, false));
     }
-}
-
-#[cfg(mutants)]
-#[test]
-fn the_mutant_that_trusts_the_snapshots_voters_is_killed() {
-    crate::tests::assert_killed(
-        "snapshot-makes-a-sole-voter",
-        a_snapshot_alone_does_not_make_a_sole_voter,
-    );
 }
 
 #[test]

@@ -14,8 +14,8 @@ use zk_types::Bytes;
 /// A shorter value takes no more memory than its place in the spool would.
 pub(crate) const SPOOLED_BYTES_MIN: usize = 32;
 
-/// Server only: storage for the bytes from [`crate::Loader::take_spooled`], such as a temporary
-/// file.
+/// Storage for the bytes from [`crate::Loader::take_spooled`], such as a temporary file.
+#[doc(hidden)]
 pub trait Spool: Debug + Send + Sync + RefUnwindSafe {
     /// Fills `value` from this offset.
     ///
@@ -64,7 +64,8 @@ impl SpooledValues {
     }
 }
 
-/// Server only: the znodes of a backup, for a [`crate::Restoration`].
+/// The znodes of a backup, for a [`crate::Restoration`].
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Backup {
     /// A node with a spooled value has no data here.

@@ -114,6 +114,7 @@ impl Loader {
 
     /// A loader that keeps no large values. End it with [`Loader::finish_backup`]. It cannot check
     /// the tree's digest, so verify the checksums of the file.
+    #[doc(hidden)]
     pub fn for_backup(config: TreeConfig) -> Self {
         Loader {
             spooling: Some(Spooling::default()),
@@ -121,12 +122,13 @@ impl Loader {
         }
     }
 
-    /// Server only: keeps only the subtree at `path`, its ancestors and `/zookeeper`. The other nodes
-    /// are checked all the same. The tree's counters and digest, and the ancestors' numbers of
-    /// children, cover only what is kept.
+    /// Keeps only the subtree at `path`, its ancestors and `/zookeeper`. The other nodes are
+    /// checked all the same. The tree's counters and digest, and the ancestors' numbers of children,
+    /// cover only what is kept.
     ///
     /// # Panics
     /// If bytes were pushed already.
+    #[doc(hidden)]
     #[must_use]
     pub fn only(self, path: &str) -> Self {
         assert_eq!(self.phase, Phase::BeforeHead, "no node was loaded yet");
@@ -137,12 +139,14 @@ impl Loader {
     }
 
     /// The bytes to append to the backup's [`Spool`].
+    #[doc(hidden)]
     pub fn take_spooled(&mut self) -> Vec<u8> {
         let untaken = self.spooling.as_mut().map(|it| &mut it.untaken);
         untaken.map(core::mem::take).unwrap_or_default()
     }
 
     /// The estimated memory of a backup so far, in bytes.
+    #[doc(hidden)]
     pub fn backup_bytes(&self) -> u64 {
         let nodes = self.spooling.as_ref().map_or(0, |it| it.memory_bytes);
         (nodes + self.pruner.as_ref().map_or(0, Pruner::bytes) + self.partial.len()) as u64
@@ -152,6 +156,7 @@ impl Loader {
     ///
     /// # Errors
     /// As [`Loader::finish`].
+    #[doc(hidden)]
     pub fn finish_backup(mut self, spool: Arc<dyn Spool>) -> Result<Backup, LoadError> {
         let spooled = self
             .spooling

@@ -2,6 +2,7 @@
 
 mod client;
 mod duties;
+mod locks;
 mod model;
 mod shell;
 
@@ -11,6 +12,7 @@ use porcupine_rs::{Operation, check_operations};
 use session::{ErrorCode, Instant, SessionId};
 use shell::{Machine, OnRequest, host};
 use std::cell::RefCell;
+use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 use store::{Caller, Reply, Request, Server, VOTERS};
@@ -20,13 +22,17 @@ const FAULTS_END: Duration = Duration::from_secs(30);
 /// Long enough for an election after a silent link, and then for every session to expire.
 const RECOVERY: Duration = Duration::from_secs(40);
 
-#[test]
-fn the_store_is_linearizable_under_faults() -> turmoil::Result {
+fn seeds() -> turmoil::Result<Range<u64>> {
     let seeds = std::env::var("SEEDS").unwrap_or("0..10".into());
     let (first, end) = seeds.split_once("..").ok_or("write SEEDS as FIRST..END")?;
     let seeds = first.parse()?..end.parse()?;
     assert!(!seeds.is_empty(), "SEEDS has no seed");
-    for seed in seeds {
+    Ok(seeds)
+}
+
+#[test]
+fn the_store_is_linearizable_under_faults() -> turmoil::Result {
+    for seed in seeds()? {
         print!("seed {seed}: ");
         let history = simulate(seed, Server::on_request)?;
         assert!(
@@ -93,25 +99,7 @@ fn simulate(seed: u64, on_request: OnRequest) -> turmoil::Result<Vec<Operation<Z
         Ok(())
     });
 
-    while sim.elapsed() < FAULTS_END {
-        let until = sim.elapsed() + Duration::from_millis(fastrand::u64(10..3_000));
-        while sim.elapsed() < until {
-            sim.step()?;
-        }
-        let victim = fastrand::usize(..3);
-        let [a, b, c] = [0, 1, 2].map(|next| host(VOTERS[(victim + next) % 3]));
-        match fastrand::u8(..10) {
-            0 => cut_power(&mut sim, &machines, victim),
-            1 => (0..3).for_each(|all| cut_power(&mut sim, &machines, all)),
-            2 => (machines[victim].borrow_mut().disk).fail_after(fastrand::u64(..20), seed),
-            3 | 4 => [b, c]
-                .into_iter()
-                .for_each(|other| sim.partition(&*a, other)),
-            5 => sim.partition_oneway(a, b),
-            _ => heal(&mut sim),
-        }
-    }
-    heal(&mut sim);
+    inflict_faults(&mut sim, &machines, seed)?;
     // A disk error may be still to come.
     while !sim.step()? {
         restart(&mut sim);
@@ -121,6 +109,35 @@ fn simulate(seed: u64, on_request: OnRequest) -> turmoil::Result<Vec<Operation<Z
     assert!(a == b && b == c, "the servers differ: {a:?}, {b:?}, {c:?}");
     assert_eq!(a.2, 0, "a session or an ephemeral znode is left");
     Ok(history.take())
+}
+
+/// Inflicts random faults until [`FAULTS_END`], and then heals the network and restarts the
+/// servers.
+fn inflict_faults(
+    sim: &mut turmoil::Sim,
+    machines: &[Rc<RefCell<Machine>>],
+    seed: u64,
+) -> turmoil::Result {
+    while sim.elapsed() < FAULTS_END {
+        let until = sim.elapsed() + Duration::from_millis(fastrand::u64(10..3_000));
+        while sim.elapsed() < until {
+            sim.step()?;
+        }
+        let victim = fastrand::usize(..3);
+        let [a, b, c] = [0, 1, 2].map(|next| host(VOTERS[(victim + next) % 3]));
+        match fastrand::u8(..10) {
+            0 => cut_power(sim, machines, victim),
+            1 => (0..3).for_each(|all| cut_power(sim, machines, all)),
+            2 => (machines[victim].borrow_mut().disk).fail_after(fastrand::u64(..20), seed),
+            3 | 4 => [b, c]
+                .into_iter()
+                .for_each(|other| sim.partition(&*a, other)),
+            5 => sim.partition_oneway(a, b),
+            _ => heal(sim),
+        }
+    }
+    heal(sim);
+    Ok(())
 }
 
 async fn run_client(port: u16) -> turmoil::Result<Vec<Operation<Znode>>> {

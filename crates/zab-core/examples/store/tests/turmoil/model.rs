@@ -29,7 +29,7 @@ impl Model for Znode {
         let mut after = before.clone();
         let mut reply = Reply::Done;
         match (request, &mut after.value) {
-            (Request::OpenSession, _) => unreachable!("it concerns no znode"),
+            (Request::OpenSession | Request::Ping, _) => unreachable!("it concerns no znode"),
             (Request::CloseSession, value) => {
                 value.take_if(|(_, owner)| *owner == Some(*session));
                 after.closed.insert(*session);
@@ -64,7 +64,7 @@ impl Model for Znode {
             };
             let owners: BTreeSet<_> = all.iter().filter(may_own).map(|it| it.op.0).collect();
             let matters = |it: &&Operation<Znode>| match &it.op {
-                (_, Request::OpenSession, _) => false,
+                (_, Request::OpenSession | Request::Ping, _) => false,
                 (session, Request::CloseSession, _)
                 | (session, _, Some(Reply::Refused(ErrorCode::SessionExpired)))
                     if !owners.contains(session) =>
