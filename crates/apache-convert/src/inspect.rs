@@ -178,7 +178,12 @@ fn print_apache_log(file: &mut Window<'_>, out: &mut Printer<'_>) -> Result<(), 
         if file.is_last() {
             break;
         }
-        let (consumed, paused) = log.pause();
+        let (mut consumed, paused) = log.pause();
+        // Apache pads a log with zeros. A few of them end it as surely as all.
+        let rest = &file.bytes()[consumed..];
+        if rest.iter().all(|byte| *byte == 0) {
+            consumed += rest.len().saturating_sub(64);
+        }
         file.advance(consumed).map_err(unread)?;
         log = paused.resume(file.bytes());
     }

@@ -88,7 +88,14 @@ fn an_apache_log_is_verified_in_pieces() {
         last == "3000 transactions" && window < 300_000,
         "{last}, {window}"
     );
-    assert_eq!(print(&[&file, &vec![0; 1 << 20][..]].concat()).0, last);
+    let padding = vec![0; 4 << 20];
+    let padded = print(&[&file, &padding[..]].concat());
+    assert!(padded.0 == last && padded.1 < 300_000, "{padded:?}");
+    let mut later = LogWriter::new();
+    let header = TxnHeader::new(SessionId(1), Zxid(9_000), WallTime(1));
+    later.append(&header, &Txn::CloseSession { paths: Vec::new() }, None);
+    let with_a_hole = [&file, &padding[..], &later.take()].concat();
+    assert!(print(&with_a_hole).0.contains("in the middle"));
     assert!(print(&flipped(&file)).0.contains("in the middle"));
     assert_eq!(print(&file[..file.len() - 9]).0, "2999 transactions");
 }

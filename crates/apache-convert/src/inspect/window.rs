@@ -4,6 +4,10 @@ use std::io::{self, Read};
 
 const READ_BYTES: usize = 256 << 10;
 
+/// A parser that needs more than this has probably met damage, and will need the rest of the file.
+/// One allocation for that takes half the memory of repeated doubling.
+const DOUBLED_BYTES_MAX: usize = 8 << 20;
+
 pub(super) struct Window<'f> {
     file: Box<dyn Read + 'f>,
     bytes: Vec<u8>,
@@ -35,6 +39,9 @@ impl<'f> Window<'f> {
     /// a long record again each time therefore takes linear time.
     pub(super) fn advance(&mut self, consumed: usize) -> io::Result<()> {
         self.bytes.drain(..consumed);
+        if self.bytes.len() >= DOUBLED_BYTES_MAX {
+            return self.extend_to_end();
+        }
         let wanted = READ_BYTES.max(self.bytes.len());
         let read = self
             .file
