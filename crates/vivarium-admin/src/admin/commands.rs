@@ -64,9 +64,9 @@ fn find(name: &str) -> Option<&'static Command> {
         .find(|known| known.name == name || known.aliases.contains(&name))
 }
 
-/// Whether a command is answered from [`Health`] alone.
+/// Whether a command is answered from [`Health`] alone. `leader` also resolves a name, which may hang.
 pub(super) fn is_probe(name: &str) -> bool {
-    let probes = ["is_read_only", "leader", "ruok", "server_stats", "zabstate"];
+    let probes = ["is_read_only", "ruok", "server_stats", "zabstate"];
     find(name).is_some_and(|command| probes.contains(&command.name))
 }
 

@@ -47,7 +47,8 @@ async fn a_request_waits_only_for_the_pauses_of_its_own_kind() {
     pause_brief_queries(&server).await;
     for path in PROBES {
         assert!(get(&admin, path).await.contains(" 200 OK"), "{path}");
-        assert!(admin.is_probe(&request(path)), "{path}");
+        let resolves_a_name = path.starts_with("/commands/lead");
+        assert_eq!(admin.is_probe(&request(path)), !resolves_a_name, "{path}");
     }
     hosted.stop().await.unwrap();
 }
