@@ -82,11 +82,24 @@ class Worker:
             pass
 
 
+def share_semaphores(zk: KazooClient) -> None:
+    """Reads the size that vivarium-client has stored, and stores one for it to read."""
+    for path in ["/shared/pool", "/shared/kazoo-pool"]:
+        with zk.Semaphore(path, NAME, max_leases=2):
+            pass
+    try:
+        zk.Semaphore("/shared/pool", NAME, max_leases=3).acquire()
+    except ValueError:
+        return
+    sys.exit("kazoo accepts another size than vivarium-client has stored")
+
+
 def main() -> None:
     hosts, seconds = sys.argv[1], float(sys.argv[2])
     patience = {"max_tries": -1, "delay": 0.05, "max_delay": 0.5}
     zk = KazooClient(hosts=hosts, timeout=10, command_retry=patience, connection_retry=patience)
     zk.start()
+    share_semaphores(zk)
     counter = zk.Counter("/shared/text")
     for _ in range(20):
         counter += 1

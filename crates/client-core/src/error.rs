@@ -44,6 +44,47 @@ pub enum ClientError {
     /// The path is malformed. The request was not sent.
     #[error("the path is not valid: {0}")]
     Path(PathError),
+    /// A recipe cannot be used as it is set up. It leaves no lock, lease or item.
+    #[error("{0}")]
+    Recipe(RecipeError),
+}
+
+/// Why a recipe refused to go on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum RecipeError {
+    /// The client has neither READ nor ADMIN on the znode whose ACL the recipe would inherit.
+    #[error(
+        "cannot inherit the ACL of the nearest existing ancestor, because this client may not read \
+         it; authenticate, or set `ConnectSettings::recipe_acl` or the recipe's `acl`"
+    )]
+    UnreadableAcl,
+    /// The ACL to inherit has a `digest` entry, whose hash only a client with ADMIN can read.
+    #[error(
+        "cannot inherit the ACL of the nearest existing ancestor, because its digests are masked \
+         for a client without ADMIN; set `ConnectSettings::recipe_acl` or the recipe's `acl`"
+    )]
+    MaskedAcl,
+    /// The semaphore's directory stores another number of leases.
+    #[error(
+        "the semaphore's size is {stored}, but this client expects {given}; use the same size in \
+         all clients, or to change the size, set this znode's data to {given}"
+    )]
+    SemaphoreSize {
+        /// The size in the directory.
+        stored: usize,
+        /// This client's size.
+        given: usize,
+    },
+    /// Other clients name the semaphore `/`, so they wait in another queue than this one.
+    #[error(
+        "other clients use this semaphore as the root of a chroot, and so have another queue; do \
+         the same in all clients, or if they are gone, delete this znode's child `-__lock__`"
+    )]
+    SemaphoreAtRoot,
+    /// An item's name has three digits for its priority.
+    #[error("the priority {0} is too large; use at most 999")]
+    Priority(u16),
 }
 
 /// Why one operation of a multi failed.

@@ -11,8 +11,8 @@ use alloc::borrow::Cow;
 use alloc::vec::Vec;
 use zk_proto::{PageRequest, ReadOp, Reconfig, Request, Xid};
 use zk_types::{
-    Acl, CreateCall, CreateOp, KeeperOp, Op, RawAcl, RawPath, SessionId, Stat, WallTime, ZnodePath,
-    Zxid,
+    Acl, CreateCall, CreateOp, ErrorCode, KeeperOp, Op, RawAcl, RawPath, SessionId, Stat, WallTime,
+    ZnodePath, Zxid,
 };
 
 pub(crate) fn prepare(
@@ -82,6 +82,7 @@ fn effect_of(chroot: &Chroot, ticket: Ticket, request: &ClientRequest) -> Effect
         | ClientRequest::Delete { .. }
         | ClientRequest::SetData { .. }
         | ClientRequest::GetAcl { .. }
+        | ClientRequest::GetParentAcl { .. }
         | ClientRequest::SetAcl { .. }
         | ClientRequest::Sync { .. }
         | ClientRequest::Multi(_)
@@ -137,6 +138,9 @@ fn translate<'a>(chroot: &Chroot, request: &'a ClientRequest) -> Result<Request<
             watch: false,
         },
         ClientRequest::GetAcl { path } => Request::GetAcl { path: at(path)? },
+        ClientRequest::GetParentAcl { path } => Request::GetAcl {
+            path: parent_path(chroot, path)?,
+        },
         ClientRequest::SetAcl { path, acl, version } => Request::Write(Op::SetAcl {
             path: at(path)?,
             acl: Some(raw_acl(acl)),
@@ -299,6 +303,13 @@ fn create_op<'a>(chroot: &Chroot, create: &'a Create) -> Result<Op<'a>, ClientEr
 fn server_path<'a>(chroot: &Chroot, path: &'a str) -> Result<RawPath<'a>, ClientError> {
     ZnodePath::validate(path).map_err(ClientError::Path)?;
     Ok(Some(chroot.add(path)))
+}
+
+fn parent_path(chroot: &Chroot, path: &str) -> Result<RawPath<'static>, ClientError> {
+    ZnodePath::validate(path).map_err(ClientError::Path)?;
+    let path = ZnodePath::parse(&chroot.add(path)).map_err(ClientError::Path)?;
+    let parent = (path.parent()).ok_or(ClientError::Server(ErrorCode::NoNode))?;
+    Ok(Some(Cow::Owned(parent.as_str().into())))
 }
 
 fn raw_acl(acl: &[Acl]) -> Vec<RawAcl<'_>> {

@@ -64,6 +64,12 @@ pub enum ClientRequest {
         /// The node's path.
         path: String,
     },
+    /// Reads the ACL of a node's parent. That of `/` is above the chroot. Without a chroot, `/` has
+    /// no parent, and the request fails with `NoNode` without being sent.
+    GetParentAcl {
+        /// The node's path. The node need not exist.
+        path: String,
+    },
     /// Sets an ACL.
     SetAcl {
         /// The node's path.
@@ -151,6 +157,7 @@ impl ClientRequest {
             | ClientRequest::GetChildrenPage { .. }
             | ClientRequest::ServerFeatures
             | ClientRequest::GetAcl { .. }
+            | ClientRequest::GetParentAcl { .. }
             | ClientRequest::Sync { .. }
             | ClientRequest::MultiRead(_)
             | ClientRequest::AddWatch { .. }

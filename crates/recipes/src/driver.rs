@@ -1,6 +1,8 @@
 //! Runs any recipe with the rules that all recipes need: delays, limits and the lease's renewal.
 
+use crate::directory::name_of;
 use crate::machine::{Ask, Input, Output, Recipe, UNANSWERED};
+use crate::names::is_marker;
 use crate::retries::{
     READ_ONLY_DELAY, RetryLimit, Shape, THROTTLE_DELAY, cleans_up, conflict_delay, creates,
     is_throttled,
@@ -249,7 +251,7 @@ impl<R: Recipe> Driver<R> {
     ) -> Result<(), ClientError> {
         let open = Open {
             shape: Shape::of(request),
-            cleans_up: cleans_up(request),
+            cleans_up: cleans_up(request) && self.recipe.waits_for_a_quorum(),
             sent: now,
         };
         self.limit.check(open.shape)?;
@@ -257,7 +259,7 @@ impl<R: Recipe> Driver<R> {
         if sets_watch(request) {
             self.watches.insert(ask);
         }
-        self.needs_lease |= creates(request, is_ephemeral);
+        self.needs_lease |= creates(request, needs_lease);
         Ok(())
     }
 
@@ -330,11 +332,13 @@ fn sets_watch(request: &ClientRequest) -> bool {
     )
 }
 
-fn is_ephemeral(create: &Create) -> bool {
-    matches!(
+/// Nobody relies on a marker's lifetime.
+fn needs_lease(create: &Create) -> bool {
+    let is_ephemeral = matches!(
         create.mode,
         CreateMode::Ephemeral | CreateMode::EphemeralSequential
-    )
+    );
+    is_ephemeral && !is_marker(name_of(&create.path))
 }
 
 fn is_conflict(result: &Result<Response, ClientError>) -> bool {

@@ -81,8 +81,8 @@ pub enum Output {
 ///   recipe.
 /// - Delay overload errors ([`ClientError::TooManyRequests`], [`ErrorCode::ThrottledOp`]) and
 ///   version conflicts before passing them in.
-/// - Pass in [`ErrorCode::NotReadOnly`] for a deletion or a sync as overload. Otherwise a release
-///   ends, and leaves its znodes.
+/// - Pass in [`ErrorCode::NotReadOnly`] for a deletion or a sync as overload, if the recipe
+///   [waits for a quorum](Recipe::waits_for_a_quorum). Otherwise a release leaves its znodes.
 /// - Stop the retries of a request over which the servers close the connection, because it is too
 ///   large or they do not know it.
 /// - Answer a withdrawn request with [`ClientError::ConnectionLoss`].
@@ -97,6 +97,12 @@ pub trait Recipe {
 
     /// Whether the recipe has finished, and will send no more requests.
     fn is_over(&self) -> bool;
+
+    /// Whether a [`Driver`](crate::Driver) repeats a deletion or a sync that a read-only server has
+    /// refused. Otherwise the recipe gets that error.
+    fn waits_for_a_quorum(&self) -> bool {
+        true
+    }
 }
 
 /// Queues a recipe's outputs, and numbers its requests.
@@ -145,7 +151,8 @@ pub(crate) fn is_transient(error: ClientError) -> bool {
         | ClientError::AuthFailed
         | ClientError::Closed
         | ClientError::TooLong { .. }
-        | ClientError::Path(_) => false,
+        | ClientError::Path(_)
+        | ClientError::Recipe(_) => false,
     }
 }
 
@@ -195,11 +202,14 @@ const RECHECKS_MAX: u8 = 4;
 /// Whether the session has ended or is about to, which removes the recipe's ephemeral nodes. After
 /// any other error, a failing recipe must delete them itself.
 pub(crate) fn ends_session(error: ClientError) -> bool {
+    is_expiry(error) || matches!(error, ClientError::AuthFailed | ClientError::Closed)
+}
+
+/// A server may reject a request from an expiring session before the client learns of the expiry.
+pub(crate) fn is_expiry(error: ClientError) -> bool {
     matches!(
         error,
         ClientError::SessionExpired
-            | ClientError::AuthFailed
-            | ClientError::Closed
             | ClientError::Server(ErrorCode::SessionExpired | ErrorCode::UnknownSession)
     )
 }

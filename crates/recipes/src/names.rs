@@ -61,6 +61,17 @@ pub(crate) fn prefix(token: &str) -> String {
     ["_c_", token].concat()
 }
 
+/// The name of the ephemeral node that shows whether a multi was applied.
+pub(crate) fn marker(token: &str) -> String {
+    [MARKER_PREFIX, token].concat()
+}
+
+pub(crate) fn is_marker(name: &str) -> bool {
+    name.starts_with(MARKER_PREFIX)
+}
+
+const MARKER_PREFIX: &str = "_t_";
+
 fn number_after(name: &str, marker: &str) -> Option<i32> {
     let digits = &name[name.rfind(marker)? + marker.len()..];
     digits.parse().ok().filter(|_| digits.len() >= DIGITS)
@@ -92,7 +103,9 @@ pub(crate) fn own_nodes<'a>(
     prefix: &str,
     children: &'a [String],
 ) -> Vec<(i32, &'a str)> {
-    let own = children.iter().filter(|name| name.starts_with(prefix));
+    // Another contender's token may begin with this one's.
+    let is_suffix = |rest: &str| claim.markers().iter().any(|it| rest.starts_with(it));
+    let own = (children.iter()).filter(|name| name.strip_prefix(prefix).is_some_and(is_suffix));
     let own = own.filter_map(|name| Some((own_number(claim, name)?.0, &**name)));
     let mut own: Vec<(i32, &str)> = own.collect();
     own.sort_unstable();
@@ -102,11 +115,13 @@ pub(crate) fn own_nodes<'a>(
 /// The closest conflicting node before `number`. Sequence numbers may wrap around.
 pub(crate) fn predecessor<'a>(
     claim: Claim,
-    prefix: &str,
+    own: &[(i32, &str)],
     number: i32,
     children: &'a [String],
 ) -> Option<&'a str> {
-    let others = children.iter().filter(|name| !name.starts_with(prefix));
+    let others = children
+        .iter()
+        .filter(|name| own.iter().all(|(_, own)| *own != name.as_str()));
     let before = others.filter_map(|name| {
         let distance = number.wrapping_sub(claim.number(name)?);
         (distance > 0).then_some((distance, &**name))
@@ -137,7 +152,7 @@ mod tests {
         ]);
         let own = own_nodes(Claim::Lock, "_c_me", &children);
         assert_eq!(own[0].0, 8);
-        let before = |number| predecessor(Claim::Lock, "_c_me", number, &children);
+        let before = |number| predecessor(Claim::Lock, &own, number, &children);
         assert_eq!(before(8), Some("4f1c__lock__0000000007"));
         assert_eq!(before(7), Some("_c_ab-lock-0000000005"));
         assert_eq!(before(5), None);
@@ -153,16 +168,16 @@ mod tests {
     #[test]
     fn readers_block_only_writers() {
         let children = names(&["_c_a-__READ__0000000001", "b__rlock__0000000002"]);
-        let reader = predecessor(Claim::Read, "_c_me", 3, &children);
+        let reader = predecessor(Claim::Read, &[], 3, &children);
         assert_eq!(reader, None);
-        let writer = predecessor(Claim::Write, "_c_me", 3, &children);
+        let writer = predecessor(Claim::Write, &[], 3, &children);
         assert_eq!(writer, Some("b__rlock__0000000002"));
     }
 
     #[test]
     fn the_order_survives_sequence_number_wraparound() {
         let children = names(&["a__lock__2147483647", "b__lock__-2147483648"]);
-        let first = predecessor(Claim::Lock, "_c_me", i32::MIN, &children);
+        let first = predecessor(Claim::Lock, &[], i32::MIN, &children);
         assert_eq!(first, Some("a__lock__2147483647"));
     }
 }

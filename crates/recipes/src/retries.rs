@@ -180,6 +180,7 @@ fn is_new(request: &ClientRequest) -> bool {
         | ClientRequest::GetChildren { .. }
         | ClientRequest::ServerFeatures
         | ClientRequest::GetAcl { .. }
+        | ClientRequest::GetParentAcl { .. }
         | ClientRequest::SetAcl { .. }
         | ClientRequest::Sync { .. } => false,
     }

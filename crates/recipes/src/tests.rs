@@ -2,6 +2,7 @@
 //! in a simulation.
 
 mod cache;
+mod defaults;
 mod deleted_nodes;
 mod driver;
 mod endings;

@@ -14,8 +14,8 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::{self, Instant};
-use vivarium_client::recipes::{Counter, Delivery, Election, Group, Lock, Queue};
-use vivarium_client::{Acl, Client, ConnectSettings, CreateMode, Error, ErrorCode};
+use vivarium_client::recipes::{Counter, Delivery, Election, Group, Lock, Queue, Semaphore};
+use vivarium_client::{Acl, Client, ClientError, ConnectSettings, CreateMode, Error, ErrorCode};
 
 type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
 
@@ -44,6 +44,8 @@ async fn main() -> Outcome<()> {
         let path = format!("/shared/{path}");
         client.ensure_path(&path, &Acl::open()).await?;
     }
+    let pool = Semaphore::new(&client, "/shared/pool", 2);
+    pool.acquire().await?.release().await;
     let mut running = Vec::new();
     for partner in partners
         .split(|value| value == "--")
@@ -67,6 +69,14 @@ async fn run_workload(client: &Client, duration: Duration, partners: &mut [Child
     let group = Group::new(client, "/shared/group");
     let _membership = group.join(NAME, NAME.as_bytes()).await?;
     count_until_all_join(client, &group, partners).await?;
+    if !partners.is_empty() {
+        let other = Semaphore::new(client, "/shared/kazoo-pool", 3)
+            .acquire()
+            .await;
+        let is_refused = matches!(&other, Err(it) if matches!(it.cause, ClientError::Recipe(_)));
+        let what = "a semaphore with another size than kazoo's is refused";
+        check(is_refused, what, &format!("{other:?}"));
+    }
     let lock = Lock::new(client, "/shared/lock").named(NAME);
     let kazoo_lock = Lock::new(client, "/shared/kazoo-lock").named(NAME);
     let election = Election::new(client, "/shared/election").named(NAME);

@@ -42,12 +42,12 @@ async fn work(servers: String, name: &str) -> Outcome {
     let mut settings = CachedTree::node(&client, "/app/greeting").await?;
     let _membership = Group::new(&client, "/app/workers").join(name, b"").await?;
     while settings
-        .get("/app/greeting")
+        .get("/app/greeting")?
         .is_some_and(|node| node.data == b"hello")
     {
         settings.changed().await?;
     }
-    if let Some(greeting) = settings.get("/app/greeting") {
+    if let Some(greeting) = settings.get("/app/greeting")? {
         println!("{name} says {}", String::from_utf8_lossy(&greeting.data));
     }
 

@@ -33,6 +33,7 @@ pub(crate) fn add_chroot(chroot: &Chroot, request: &mut ClientRequest) {
         | ClientRequest::GetChildren { path, .. }
         | ClientRequest::GetChildrenPage { path, .. }
         | ClientRequest::GetAcl { path }
+        | ClientRequest::GetParentAcl { path }
         | ClientRequest::SetAcl { path, .. }
         | ClientRequest::Sync { path }
         | ClientRequest::AddWatch { path, .. }

@@ -25,6 +25,7 @@ use tokio::time;
 /// # Ok(())
 /// # }
 /// ```
+#[must_use = "the session is closed when this is dropped"]
 pub struct BlockingClient {
     client: Client,
     runtime: Arc<Runtime>,
@@ -55,7 +56,6 @@ impl BlockingClient {
 
     /// As [`Client::new_session`]. Both sessions share the thread, which ends with the last of
     /// them.
-    #[must_use]
     pub fn new_session(&self) -> Self {
         let _entered = self.runtime.handle.enter();
         BlockingClient {

@@ -1,7 +1,7 @@
 //! Errors of requests, and of opening a session.
 
 use crate::{AddressError, ServerFault};
-use client_core::{ClientError, End, PartError, PartResponse};
+use client_core::{ClientError, End, PartError, PartResponse, RecipeError};
 use zk_types::ErrorCode;
 
 /// A failed request.
@@ -28,10 +28,14 @@ impl Error {
         )
     }
 
-    /// The server's error code, if the server rejected the request.
+    /// The server's error code, if the server rejected the request. It is also `NoAuth` if a recipe
+    /// lacks the permission to read the ACL that it would inherit.
     pub fn code(&self) -> Option<ErrorCode> {
         match self.cause {
             ClientError::Server(code) => Some(code),
+            ClientError::Recipe(RecipeError::UnreadableAcl | RecipeError::MaskedAcl) => {
+                Some(ErrorCode::NoAuth)
+            }
             ClientError::UnknownCode(_)
             | ClientError::ConnectionLoss
             | ClientError::SessionExpired
@@ -39,7 +43,8 @@ impl Error {
             | ClientError::Closed
             | ClientError::TooManyRequests { .. }
             | ClientError::TooLong { .. }
-            | ClientError::Path(_) => None,
+            | ClientError::Path(_)
+            | ClientError::Recipe(_) => None,
         }
     }
 }

@@ -13,6 +13,7 @@ use zk_types::Instant;
 /// It does not notice if another client deletes the znode.
 ///
 /// While any lease or guard exists, the session sends about eight syncs per timeout.
+#[must_use = "the lease is no longer renewed once this is dropped"]
 pub struct SessionLease {
     client: Client,
     was_told: AtomicBool,

@@ -43,7 +43,7 @@ pub(crate) fn operation_and_path(request: &ClientRequest) -> (&'static str, &str
         ClientRequest::GetChildren { path, .. } => ("get_children", path),
         ClientRequest::GetChildrenPage { path, .. } => ("get_children_page", path),
         ClientRequest::ServerFeatures => ("features", ""),
-        ClientRequest::GetAcl { path } => ("get_acl", path),
+        ClientRequest::GetAcl { path } | ClientRequest::GetParentAcl { path } => ("get_acl", path),
         ClientRequest::SetAcl { path, .. } => ("set_acl", path),
         ClientRequest::Sync { path } => ("sync", path),
         ClientRequest::Multi(_) | ClientRequest::GuardedWrite { .. } => ("multi", ""),

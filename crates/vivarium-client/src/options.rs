@@ -3,6 +3,7 @@
 use crate::Tls;
 use client_core::{Auth, ClientConfig, ReadOnlyServers, SavedSession, Unreachable};
 use std::time::Duration;
+use zk_types::Acl;
 
 /// The settings of a client. Start from the default, and change what you need:
 ///
@@ -46,6 +47,9 @@ pub struct ConnectSettings {
     pub tls: Option<Tls>,
     /// Where the list of servers comes from. Default [`ServerList::Given`].
     pub server_list: ServerList,
+    /// The ACL of the znodes that recipes create, unless the recipe has its own. By default they
+    /// [inherit](crate#acls) that of their nearest existing ancestor.
+    pub recipe_acl: Option<Vec<Acl>>,
 }
 
 /// Where a client's list of servers comes from.
@@ -76,6 +80,7 @@ impl Default for ConnectSettings {
             frame_bytes_max: config.frame_bytes_max,
             tls: None,
             server_list: ServerList::Given,
+            recipe_acl: None,
         }
     }
 }

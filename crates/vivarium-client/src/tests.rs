@@ -448,5 +448,6 @@ async fn the_search_for_an_outcome_waits_out_a_read_only_server() {
     });
     let server = server.await;
     let transaction = crate::recipes::Transaction::new(&connect(&server).await, "/");
+    let transaction = transaction.acl(&Acl::open());
     assert_eq!(transaction.commit().await.unwrap().zxid, server::STAT.czxid);
 }

@@ -2,9 +2,11 @@
 //! its queue, so only the session's own tasks may wait in one.
 
 use crate::lock;
+use futures::future::{BoxFuture, FutureExt, MaybeDone, maybe_done};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore};
+use tokio::task::unconstrained;
 
 /// For each path, its queue and the number of places in it.
 #[derive(Clone, Debug, Default)]
@@ -12,10 +14,11 @@ pub(crate) struct Turns(Arc<Mutex<BTreeMap<String, Queue>>>);
 
 type Queue = (Arc<Semaphore>, usize);
 
+/// A place in a queue. Dropping it ends its turn.
 pub(crate) struct Place {
     turns: Turns,
     path: String,
-    queue: Arc<Semaphore>,
+    permit: MaybeDone<BoxFuture<'static, Result<OwnedSemaphorePermit, AcquireError>>>,
 }
 
 impl Turns {
@@ -24,14 +27,25 @@ impl Turns {
         let new = || (Arc::new(Semaphore::new(1)), 0);
         let (queue, places) = queues.entry(path.clone()).or_insert_with(new);
         *places += 1;
-        let (turns, queue) = (self.clone(), Arc::clone(queue));
-        Place { turns, path, queue }
+        // The first poll joins the queue. Tasks may start in any order, so it cannot wait for one.
+        let mut permit = maybe_done(unconstrained(Arc::clone(queue).acquire_owned()).boxed());
+        let _ = (&mut permit).now_or_never();
+        let turns = self.clone();
+        Place {
+            turns,
+            path,
+            permit,
+        }
     }
 }
 
 impl Place {
-    pub(crate) async fn turn(&self) -> SemaphorePermit<'_> {
-        self.queue.acquire().await.expect("it is never closed")
+    pub(crate) fn has_turn(&self) -> bool {
+        matches!(self.permit, MaybeDone::Done(_))
+    }
+
+    pub(crate) async fn turn(&mut self) {
+        (&mut self.permit).await;
     }
 }
 

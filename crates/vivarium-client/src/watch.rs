@@ -21,6 +21,7 @@ use tokio::sync::mpsc;
 /// drain a watch with a short [`timeout`](crate::runtime::timeout). Another executor's `block_on`
 /// within a tokio task then hangs, so move such code to `spawn_blocking`.
 #[derive(Debug)]
+#[must_use = "the watch is removed when this is dropped"]
 pub struct Watch {
     events: Reader,
     ticket: Ticket,
@@ -75,6 +76,7 @@ impl Drop for Watch {
 /// Its last event is the end of the session, or a [gap](WatchedEvent::is_gap) if it
 /// [overflows](Watch::EVENTS_MAX).
 #[derive(Debug)]
+#[must_use = "the events are discarded once this is dropped"]
 pub struct Events {
     events: Reader,
     root: Chroot,

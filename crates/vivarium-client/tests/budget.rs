@@ -49,7 +49,7 @@ async fn calls_streams_and_timers_complete_beside_busy_work() {
     let client = busy!(Client::open(&servers, ConnectSettings::default())).unwrap();
     busy!(client.set_servers(&servers)).unwrap();
     busy!(client.add_auth("digest", b"a:b"));
-    busy!(client.lease()).unwrap();
+    drop(busy!(client.lease()).unwrap());
     let mut events = busy!(client.events());
     let mut watch = busy!(client.add_watch("/a", AddWatchMode::Persistent)).unwrap();
     let mut cache = busy!(CachedTree::node(&client, "/a")).unwrap();

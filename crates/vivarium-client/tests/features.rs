@@ -242,7 +242,7 @@ async fn requests_of_recipes_have_spans_and_metrics() {
     let _recording = metrics::set_default_local_recorder(&recorded);
     Queue::new(&client, "/queue").put(b"").await.unwrap();
     let spans = spans.0.lock().unwrap().join(" ");
-    let expected = "operation=\"create\" path=\"/queue/entries/entry-100-\"";
+    let expected = "operation=\"create\" path=\"/queue/entries\"";
     assert!(spans.contains(expected), "{spans}");
     let recorded = recorded.0.lock().unwrap().join(" ");
     let expected = "zookeeper_client_request_seconds, [operation = create]";

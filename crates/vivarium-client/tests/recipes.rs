@@ -322,9 +322,9 @@ async fn a_cache_follows_changes_also_across_connections() {
     let client = connect(&ensemble).await;
     let open = Acl::open();
     let mut cache = CachedTree::open(&client, "/settings").await.unwrap();
-    assert!(cache.nodes().is_empty());
+    assert!(cache.nodes().unwrap().is_empty());
     client.ensure_path("/settings/a", &open).await.unwrap();
-    while cache.get("/settings/a").is_none() {
+    while cache.get("/settings/a").unwrap().is_none() {
         cache.changed().await.unwrap();
     }
     for server in 1..=3 {
@@ -333,7 +333,7 @@ async fn a_cache_follows_changes_also_across_connections() {
         ensemble.serving().await.unwrap();
         let writer = connect(&ensemble).await;
         writer.set_data("/settings/a", &data, None).await.unwrap();
-        while cache.get("/settings/a").unwrap().data != data {
+        while cache.get("/settings/a").unwrap().unwrap().data != data {
             cache.changed().await.unwrap();
         }
         ensemble.restart(server).unwrap();
@@ -341,11 +341,11 @@ async fn a_cache_follows_changes_also_across_connections() {
     }
     let created = client.create("/settings/a/b", b"", CreateMode::Persistent, &open);
     created.await.unwrap();
-    while cache.nodes().len() < 3 {
+    while cache.nodes().unwrap().len() < 3 {
         cache.changed().await.unwrap();
     }
     client.delete_recursive("/settings").await.unwrap();
-    while !cache.nodes().is_empty() {
+    while !cache.nodes().unwrap().is_empty() {
         cache.changed().await.unwrap();
     }
 }

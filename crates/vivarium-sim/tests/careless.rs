@@ -221,7 +221,7 @@ async fn application(servers: String, machine: usize, world: Rc<World>) {
     let latest = RefCell::new(Client::start(&servers, settings).unwrap());
     let live_client = || {
         if matches!(latest.borrow().session().state, ConnectionState::Over(_)) {
-            latest.replace_with(|client| client.new_session());
+            drop(latest.replace_with(|client| client.new_session()));
         }
         latest.borrow().clone()
     };
@@ -281,16 +281,26 @@ async fn check_znodes(servers: String, world: Rc<World>) {
     .await;
     let client = opened.expect("a silent address costs too much").unwrap();
     let tree = CachedTree::open(&client, "/").await.unwrap();
-    let nodes = tree.nodes();
+    let nodes = tree.nodes().unwrap();
     for (path, node) in &nodes {
         assert_eq!(node.stat.ephemeral_owner.0, 0, "rule 2: {path} is left");
     }
     for (id, (kind, expected)) in world.writes.take().into_iter().enumerate() {
         let path = format!("/w{id}");
         let is_applied = match kind {
-            Write::Put => nodes.iter().any(|(_, it)| it.data == path.as_bytes()),
-            Write::Add => tree.get(&path).is_some_and(|it| !it.data.is_empty()),
-            Write::Create | Write::SetUp | Write::Commit => tree.get(&path).is_some(),
+            Write::Put => {
+                let items = nodes
+                    .iter()
+                    .filter(|(_, it)| it.data == path.as_bytes())
+                    .count();
+                assert!(items < 2, "{path} is queued {items} times");
+                items == 1
+            }
+            Write::Add => tree
+                .get(&path)
+                .unwrap()
+                .is_some_and(|it| !it.data.is_empty()),
+            Write::Create | Write::SetUp | Write::Commit => tree.get(&path).unwrap().is_some(),
         };
         assert_ne!(expected, Some(!is_applied), "rule 3 or 5: {kind:?} {path}");
     }

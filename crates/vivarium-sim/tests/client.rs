@@ -230,7 +230,7 @@ fn a_locks_directory_goes_only_on_request() {
             Lock::new(&client, "/l/a").in_container(),
             Lock::new(&client, "/l/b"),
         ] {
-            lock.acquire().await.unwrap();
+            drop(lock.acquire().await.unwrap());
         }
         sleep(130 * SECOND).await;
         assert_eq!(client.subtree("/l").await.unwrap(), ["/l", "/l/b"]);
@@ -244,11 +244,11 @@ fn every_recipe_works_at_the_root_of_a_chroot() {
         let lock = Lock::new(&below("/a"), "/").named("me");
         let _guard = lock.acquire().await.unwrap();
         assert_eq!(lock.contenders().await.unwrap(), ["me"]);
-        Semaphore::new(&below("/b"), "/", 1)
+        let _lease = Semaphore::new(&below("/b"), "/", 1)
             .acquire()
             .await
             .unwrap();
-        Semaphore::of_curator(&below("/c"), "/", 1)
+        let _lease = Semaphore::of_curator(&below("/c"), "/", 1)
             .acquire()
             .await
             .unwrap();
@@ -360,7 +360,7 @@ fn a_busy_tree_is_cached_and_deleted() {
         };
         let read = async {
             let mut tree = CachedTree::open(&client, "/t").await.unwrap();
-            while tree.nodes().len() < 4 {
+            while tree.nodes().unwrap().len() < 4 {
                 tree.changed().await.unwrap();
             }
             assert!(client.delete_recursive("/t").await.unwrap() >= 4);

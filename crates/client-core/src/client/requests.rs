@@ -25,6 +25,15 @@ impl Client {
     }
 
     pub(super) fn on_request(&mut self, now: Instant, ticket: Ticket, request: &ClientRequest) {
+        // A reused ticket would give one request's reply or events to another. Rising tickets need
+        // no search.
+        let is_in_use = Some(ticket) <= self.highest_ticket
+            && (self.pending.has_ticket(ticket) || self.watches.has_ticket(ticket));
+        assert!(
+            !is_in_use,
+            "{ticket:?} is in use; give each request a new ticket"
+        );
+        self.highest_ticket = self.highest_ticket.max(Some(ticket));
         let limit = self.config.requests_max;
         let prepared = if let Phase::Terminated(end) = self.phase {
             Err(termination_error(end))

@@ -129,6 +129,30 @@ fn a_list_may_be_longer_than_any_request() {
 }
 
 #[test]
+#[should_panic(expected = "give each request a new ticket")]
+fn the_ticket_of_an_unanswered_request_cannot_be_reused() {
+    let mut harness = Harness::connected(config());
+    let (ticket, _) = harness.send_request(get("/a"));
+    let request = get("/b");
+    harness.step(Input::Request { ticket, request });
+}
+
+#[test]
+fn the_parent_of_the_root_is_above_the_chroot_or_missing() {
+    let request = || ClientRequest::GetParentAcl { path: "/".into() };
+    let mut harness = Harness::connected(ClientConfig {
+        chroot: ZnodePath::parse("/a/b").ok(),
+        ..config()
+    });
+    let (_, sent) = harness.send_request(request());
+    let path = Some("/a".into());
+    assert_eq!(sent.request(), Request::GetAcl { path });
+    let (ticket, outputs) = Harness::connected(config()).request(request());
+    let missing = Err(ClientError::Server(ErrorCode::NoNode));
+    assert_eq!(replies(&outputs), [(ticket, missing)]);
+}
+
+#[test]
 fn an_invalid_path_is_rejected_locally() {
     let mut harness = Harness::connected(config());
     let (ticket, outputs) = harness.request(get("/a/"));

@@ -23,15 +23,19 @@ fn a_cache_reloads_after_a_reconnect() {
     cache.handle(Input::Event { ask, event });
     assert!(!cache.is_complete());
     answer(&mut cache, data(b"new"));
-    assert_eq!(cache.get("/a").unwrap().data, b"new");
+    assert_eq!(cache.get("/a").unwrap().unwrap().data, b"new");
 }
 
 #[cfg(mutants)]
 #[test]
-fn the_mutant_that_does_not_reload_is_killed() {
+fn the_mutants_that_keep_or_read_old_data_are_killed() {
     assert_killed(
         "cache-sleeps-through-a-reconnect",
         a_cache_reloads_after_a_reconnect,
+    );
+    assert_killed(
+        "cache-resumes-without-a-sync",
+        a_cache_syncs_and_reloads_in_the_next_session,
     );
 }
 
@@ -91,4 +95,26 @@ fn a_cache_whose_watch_has_ended_sets_it_again() {
     assert!(!cache.is_complete());
     let (_, request) = next_request(&mut cache);
     assert!(matches!(request, ClientRequest::AddWatch { .. }));
+}
+
+#[test]
+fn a_cache_syncs_and_reloads_in_the_next_session() {
+    let mut expired = loaded(0);
+    expired.handle(Input::WatchEnded { ask: Ask(0) });
+    answer(&mut expired, Err(ClientError::SessionExpired));
+    assert_eq!(expired.get("/a"), Err(ClientError::SessionExpired));
+    let mut cache = expired.resumed().unwrap();
+    for result in [Err(ClientError::ConnectionLoss), Ok(Response::Done)] {
+        let request = answer(&mut cache, result);
+        assert!(matches!(request, ClientRequest::Sync { .. }), "{request:?}");
+        assert_eq!(cache.get("/a").unwrap().unwrap().data, b"");
+    }
+    answer(&mut cache, Ok(Response::Done));
+    answer(&mut cache, data(b"new"));
+    assert_eq!(cache.get("/a").unwrap().unwrap().data, b"new");
+    assert_eq!((cache.expiries(), cache.settled_changes()), (1, Some(2)));
+
+    expired.close();
+    assert!(expired.resumed().is_none() && expired.nodes().is_err());
+    assert!(Cache::new("/a", 0).resumed().is_none());
 }

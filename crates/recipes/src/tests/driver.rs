@@ -96,7 +96,7 @@ fn the_lease_is_renewed_for_a_lock_but_not_for_a_cache_or_a_producer() {
     let (ping, sync) = (12, 17);
     assert_eq!(first_frame(Driver::new(contender(), 0)), sync);
     assert_eq!(first_frame(Driver::new(Cache::new("/a", 0), 0)), ping);
-    let producer = Producer::new("/q", 0, Vec::new(), Vec::new());
+    let producer = Producer::new("/q", 0, "me", Vec::new(), Vec::new());
     assert_eq!(first_frame(Driver::new(producer, 0)), ping);
 }
 
@@ -148,8 +148,9 @@ fn a_release_outlasts_read_only_servers_and_lost_connections() {
 #[test]
 fn only_a_large_item_is_given_up() {
     for (bytes, expected) in [(2_000, 5), (900, 100)] {
-        let producer = Producer::new("/q", 0, vec![0; bytes], Acl::open().to_vec());
-        assert_eq!(losses(&mut Driver::new(producer, 0), |_| true), expected);
+        let producer = Producer::new("/q", 0, "me", vec![0; bytes], Acl::open().to_vec());
+        let is_multi = |request: &_| matches!(request, ClientRequest::Multi(_));
+        assert_eq!(losses(&mut Driver::new(producer, 0), is_multi), expected);
     }
 }
 

@@ -47,7 +47,7 @@ fn an_addition_that_is_given_up_is_not_tried_again() {
 
 #[test]
 fn a_chroot_whose_parent_is_missing_ends_the_recipe() {
-    let mut producer = Producer::new("/", 0, Vec::new(), Vec::new());
+    let mut producer = Producer::new("/", 0, "me", Vec::new(), Vec::new());
     let missing = ClientError::Server(ErrorCode::NoNode);
     for _ in ["the item", "/entries", "/"] {
         answer(&mut producer, Err(missing));
@@ -139,7 +139,7 @@ fn a_returned_lease_does_not_count_again_if_its_directory_is_gone() {
 
 #[test]
 fn a_producer_that_is_given_up_ends_with_an_unknown_outcome() {
-    let mut producer = Producer::new("/queue", 0, Vec::new(), Vec::new());
+    let mut producer = Producer::new("/queue", 0, "me", Vec::new(), Vec::new());
     producer.give_up();
     assert_eq!(producer.outcome(), Some(&Err(ClientError::ConnectionLoss)));
 }

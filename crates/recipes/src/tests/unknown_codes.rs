@@ -33,6 +33,7 @@ pub(super) fn first_in_the_queue() -> Lease {
     let pool = Pool::new("/pool", 1);
     let mut lease = Lease::new(&pool, "me", Vec::new(), Acl::open().to_vec());
     answer(&mut lease, created(SUFFIXES));
+    answer(&mut lease, data(b"1"));
     answer(&mut lease, children(&QUEUED));
     answer(&mut lease, data(b""));
     answer(&mut lease, children(&[]));
@@ -173,7 +174,7 @@ fn a_refused_retry_neither_denies_nor_forgets_the_first_attempt() {
     );
 
     for error in [refused, ClientError::SessionExpired] {
-        let mut producer = Producer::new("/queue", 1, Vec::new(), Vec::new());
+        let mut producer = Producer::new("/queue", 1, "me", Vec::new(), Vec::new());
         answer(&mut producer, Err(lost));
         answer(&mut producer, Err(error));
         assert_eq!(producer.outcome(), Some(&Err(lost)));

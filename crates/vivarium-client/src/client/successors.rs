@@ -3,7 +3,7 @@
 
 use super::{Client, Shared};
 use crate::lock;
-use client_core::ConnectionState;
+use client_core::{ClientError, ConnectionState, End};
 use std::sync::{Arc, Mutex, Weak};
 
 /// What a client shares with its successors.
@@ -35,6 +35,15 @@ impl Client {
         let shared = latest.unwrap_or_else(start);
         successors.latest = Arc::downgrade(&shared);
         Some(self.view_of(shared))
+    }
+
+    /// Why recipes can go on neither in this session nor in a successor, if that is so.
+    pub(crate) fn final_error(&self) -> Option<ClientError> {
+        if let ConnectionState::Over(End::Closed | End::AuthFailed) = self.state() {
+            return Some(self.end_cause());
+        }
+        let is_closed = lock(&self.shared.successors).is_closed;
+        is_closed.then_some(ClientError::Closed)
     }
 
     /// The successors of a [`Client::new_session`]. They are its own, so that closing the old

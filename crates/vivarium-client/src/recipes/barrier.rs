@@ -1,6 +1,7 @@
 //! Barriers and double barriers.
 
-use super::task::RecipeHandle;
+use super::acl::RecipeAcl;
+use super::task::{RecipeHandle, Turn};
 use super::{failed, token};
 use crate::{Client, Error};
 use client_core::ClientError;
@@ -16,15 +17,25 @@ use zk_types::{Acl, ErrorCode};
 pub struct Barrier {
     client: Client,
     path: String,
+    acl: RecipeAcl,
 }
 
 impl Barrier {
     /// The barrier at `path`.
     pub fn new(client: &Client, path: &str) -> Barrier {
+        let parent = path.rfind('/').map_or(path, |end| &path[..end.max(1)]);
         Barrier {
             client: client.clone(),
             path: path.to_owned(),
+            acl: RecipeAcl::new(client, parent),
         }
+    }
+
+    /// Sets the ACL of the barrier's znodes, in place of the [inherited](crate#acls) one.
+    #[must_use]
+    pub fn acl(mut self, acl: &[Acl]) -> Barrier {
+        self.acl.set(acl);
+        self
     }
 
     /// Sets the barrier up, unless it is up.
@@ -32,7 +43,9 @@ impl Barrier {
     /// # Errors
     /// See [`Error`].
     pub async fn set_up(&self) -> Result<(), Error> {
-        self.client.ensure_path(&self.path, &Acl::open()).await
+        let acl = self.acl.get(&self.client).await;
+        let acl = acl.map_err(|cause| failed("set_up", &self.path, cause))?;
+        self.client.ensure_path(&self.path, &acl).await
     }
 
     /// Removes the barrier. Returns false if it was not up.
@@ -81,6 +94,7 @@ pub struct DoubleBarrier {
     path: String,
     clients: usize,
     name: String,
+    acl: RecipeAcl,
 }
 
 impl DoubleBarrier {
@@ -91,6 +105,7 @@ impl DoubleBarrier {
             path: path.to_owned(),
             clients,
             name: String::new(),
+            acl: RecipeAcl::new(client, path),
         }
     }
 
@@ -101,15 +116,24 @@ impl DoubleBarrier {
         self
     }
 
+    /// Sets the ACL of the barrier's znodes, in place of the [inherited](crate#acls) one.
+    #[must_use]
+    pub fn acl(mut self, acl: &[Acl]) -> DoubleBarrier {
+        self.acl.set(acl);
+        self
+    }
+
     /// Waits until all clients have arrived. Dropping the future withdraws this client.
     ///
     /// # Errors
     /// When the session ends, or a request is refused.
     pub async fn enter(&self) -> Result<Inside, Error> {
-        let (name, acl) = (self.name.clone().into_bytes(), Acl::open().to_vec());
-        let participant = Participant::new(&self.path, self.clients, &token(), name, acl);
+        let (path, clients) = (self.path.clone(), self.clients);
+        let (token, name) = (token(), self.name.clone().into_bytes());
+        let machine = move |acl| Participant::new(&path, clients, &token, name.clone(), acl);
+        let (turn, stop) = (Turn::UntilItBegins, Participant::leave);
         let inside = Inside {
-            recipe: RecipeHandle::start_connected(&self.client, participant, Participant::leave),
+            recipe: RecipeHandle::start_creating(&self.client, &self.acl, turn, machine, stop),
             path: self.path.clone(),
         };
         let attendance = inside.wait_while(Attendance::Waiting).await;
@@ -122,6 +146,7 @@ impl DoubleBarrier {
 
 /// A client between the entrance and the exit of a [`DoubleBarrier`]. Dropping the value lets the
 /// other clients leave.
+#[must_use = "the client leaves the barrier when this is dropped"]
 pub struct Inside {
     recipe: RecipeHandle<Participant>,
     path: String,
@@ -146,9 +171,9 @@ impl Inside {
             let now = participant.attendance();
             (now != attendance).then_some(now)
         };
-        // `None` means that the runtime has shut down.
-        let closed = Attendance::Failed(ClientError::Closed);
-        self.recipe.until(changed).await.unwrap_or(closed)
+        // `None` means that the participant never began, or that the runtime has shut down.
+        let ended = || Attendance::Failed(self.recipe.refusal().unwrap_or(ClientError::Closed));
+        self.recipe.until(changed).await.unwrap_or_else(ended)
     }
 }
 

@@ -10,32 +10,46 @@ use std::fmt;
 /// A local copy of a node and its descendants, which is kept up to date. Reading it sends no
 /// request.
 ///
+/// After its session has expired, the cache goes on in the next session, as a
+/// [`KeptNode`](super::KeptNode) does. While it reconnects, it serves its last data. Once its client
+/// is closed or a request is refused, every method returns that error.
+///
+/// A node that the client may not read counts as missing. No watch reports a change of an ACL, so a
+/// node that becomes unreadable keeps its last data until the next reconnect.
+///
 /// ```no_run
-/// use vivarium_client::recipes::CachedTree;
+/// use vivarium_client::{ClientError, recipes::CachedTree};
 ///
 /// # async fn example(client: &vivarium_client::Client) -> Result<(), vivarium_client::Error> {
 /// let mut settings = CachedTree::open(client, "/app/settings").await?;
 /// loop {
-///     if let Some(colour) = settings.get("/app/settings/colour") {
+///     if let Some(colour) = settings.get("/app/settings/colour")? {
 ///         println!("the colour is {}", String::from_utf8_lossy(&colour.data));
 ///     }
-///     settings.changed().await?;
+///     match settings.changed().await {
+///         Err(error) if error.cause == ClientError::SessionExpired => println!("reconnecting"),
+///         changed => changed?,
+///     }
 /// }
 /// # }
 /// ```
+#[must_use = "the cache and its watch end when this is dropped"]
 pub struct CachedTree {
     recipe: RecipeHandle<Cache>,
+    client: Client,
     path: String,
-    /// The change count that was last reported to the caller.
+    /// The counts that were last reported to the caller.
     seen: u64,
+    expiries: u64,
 }
 
 impl CachedTree {
     /// A copy of `path` and its descendants. The node need not exist.
     ///
     /// # Errors
-    /// When the session ends, or a request is refused. Servers before Apache ZooKeeper 3.6 do not
-    /// know the watch: that gives `Unimplemented`, or `ConnectionLoss` if they only disconnect.
+    /// When the session ends before the copy is made, or a request is refused. Servers before Apache
+    /// ZooKeeper 3.6 do not know the watch: that gives `Unimplemented`, or `ConnectionLoss` if they
+    /// only disconnect.
     pub async fn open(client: &Client, path: &str) -> Result<CachedTree, Error> {
         CachedTree::to_depth(client, path, usize::MAX).await
     }
@@ -57,10 +71,13 @@ impl CachedTree {
     }
 
     async fn to_depth(client: &Client, path: &str, depth: usize) -> Result<CachedTree, Error> {
+        let cache = Cache::new(path, depth);
         let mut tree = CachedTree {
-            recipe: RecipeHandle::start(client, Cache::new(path, depth), Cache::close),
+            recipe: RecipeHandle::start_following(client, cache, Cache::resumed, Cache::close),
+            client: client.clone(),
             path: path.to_owned(),
             seen: 0,
+            expiries: 0,
         };
         let complete = |cache: &Cache| match cache.failure() {
             None => cache.settled_changes().map(Ok),
@@ -73,30 +90,48 @@ impl CachedTree {
     }
 
     /// A node of the copy.
-    pub fn get(&self, path: &str) -> Option<CachedNode> {
-        self.recipe.inspect(|cache| cache.get(path).cloned())
+    ///
+    /// # Errors
+    /// When the copy is no longer updated, because the client is closed or a request was refused.
+    pub fn get(&self, path: &str) -> Result<Option<CachedNode>, Error> {
+        self.read(|cache| Ok(cache.get(path)?.cloned()))
     }
 
     /// All nodes of the copy with their paths, in the order of the paths.
-    pub fn nodes(&self) -> Vec<(String, CachedNode)> {
+    ///
+    /// # Errors
+    /// As [`CachedTree::get`].
+    pub fn nodes(&self) -> Result<Vec<(String, CachedNode)>, Error> {
         let owned = |(path, node): (&str, &CachedNode)| (path.to_owned(), node.clone());
-        self.recipe
-            .inspect(|cache| cache.nodes().map(owned).collect())
+        self.read(|cache| Ok(cache.nodes()?.map(owned).collect()))
+    }
+
+    fn read<T>(&self, read: impl FnOnce(&Cache) -> Result<T, ClientError>) -> Result<T, Error> {
+        // The task learns of a close a moment later than the caller, and never of its runtime's end.
+        let closed = self.recipe.has_ended().then_some(ClientError::Closed);
+        let end = self.client.final_error().or(closed);
+        let result = self
+            .recipe
+            .inspect(read)
+            .and_then(|it| end.map_or(Ok(it), Err));
+        result.map_err(|cause| failed("cache", &self.path, cause))
     }
 
     /// Waits until a node of the copy has changed since the last call of this method, or since the
     /// copy was made.
     ///
     /// # Errors
-    /// When the session has ended: the copy stays as it is.
+    /// [`ClientError::SessionExpired`], once for each session that has expired; the cache goes on.
+    /// Any other error is that of [`CachedTree::get`], and is final.
     pub async fn changed(&mut self) -> Result<(), Error> {
-        let seen = self.seen;
-        let changed = |cache: &Cache| match cache.failure() {
+        let changed = |cache: &Cache| match cache.failure().or(self.client.final_error()) {
+            _ if cache.expiries() > self.expiries => Some(Err(ClientError::SessionExpired)),
             Some(error) => Some(Err(error)),
-            None => cache.settled_changes().filter(|it| *it > seen).map(Ok),
+            None => cache.settled_changes().filter(|it| *it > self.seen).map(Ok),
         };
         let changed = self.recipe.until(changed).await;
         let changed = changed.unwrap_or(Err(ClientError::Closed));
+        self.expiries += u64::from(changed == Err(ClientError::SessionExpired));
         self.seen = changed.map_err(|cause| failed("cache", &self.path, cause))?;
         Ok(())
     }
@@ -104,7 +139,7 @@ impl CachedTree {
 
 impl fmt::Debug for CachedTree {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let nodes = self.recipe.inspect(|cache| cache.nodes().count());
+        let nodes = self.read(|cache| Ok(cache.nodes()?.count()));
         f.debug_struct("CachedTree")
             .field("path", &self.path)
             .field("nodes", &nodes)

@@ -1,6 +1,7 @@
 //! A distributed counter.
 
-use super::task::RecipeHandle;
+use super::acl::RecipeAcl;
+use super::task::{RecipeHandle, Turn};
 use super::{failed, token};
 use crate::{Client, Error};
 use client_core::ClientError;
@@ -23,6 +24,7 @@ pub struct Counter {
     client: Client,
     path: String,
     form: Form,
+    acl: RecipeAcl,
 }
 
 /// Why a counter was not read or changed.
@@ -62,7 +64,15 @@ impl Counter {
             client: client.clone(),
             path: path.to_owned(),
             form,
+            acl: RecipeAcl::new(client, path),
         }
+    }
+
+    /// Sets the ACL of the counter's znodes, in place of the [inherited](crate#acls) one.
+    #[must_use]
+    pub fn acl(mut self, acl: &[Acl]) -> Counter {
+        self.acl.set(acl);
+        self
     }
 
     /// The current value. An unused counter is zero.
@@ -85,10 +95,11 @@ impl Counter {
     /// # Errors
     /// See [`CounterError`].
     pub async fn add(&self, by: i64) -> Result<i64, CounterError> {
-        let acl = Acl::open().to_vec();
-        let addition = Addition::new(&self.path, self.form, by, &token(), acl);
+        let (path, form, token) = (self.path.clone(), self.form, token());
+        let addition = move |acl| Addition::new(&path, form, by, &token, acl);
+        let (turn, stop) = (Turn::UntilItEnds, Addition::give_up);
         let mut recipe =
-            RecipeHandle::start_in_turn(&self.client, &self.path, addition, Addition::give_up);
+            RecipeHandle::start_creating(&self.client, &self.acl, turn, addition, stop);
         let sum = recipe.until(Addition::sum).await;
         recipe.detach();
         let cause = match sum {
@@ -96,8 +107,8 @@ impl Counter {
             Some(Sum::NoNumber) => return Err(CounterError::NoNumber(self.path.clone())),
             Some(Sum::TooLarge) => return Err(CounterError::TooLarge(self.path.clone())),
             Some(Sum::Failed(error)) => error,
-            // The runtime that ran the addition has ended.
-            _ => ClientError::ConnectionLoss,
+            // The addition never began, or its runtime has ended.
+            _ => recipe.refusal().unwrap_or(ClientError::ConnectionLoss),
         };
         Err(failed("add", &self.path, cause).into())
     }

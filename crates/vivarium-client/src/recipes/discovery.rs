@@ -5,8 +5,9 @@ mod instance;
 pub use self::instance::Instance;
 
 use super::CachedTree;
-use super::kept_node::KeptNode;
-use super::{ends_session, named_child};
+use super::acl::RecipeAcl;
+use super::kept_node::{KeptNode, Lifetime};
+use super::{ends_session, failed, named_child};
 use crate::client::values::ValueError;
 use crate::{Client, Error};
 use client_core::ClientError;
@@ -14,6 +15,7 @@ use recipes::child;
 use recipes::retries::SessionLimit;
 use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use zk_types::{Acl, ErrorCode};
 
@@ -39,6 +41,9 @@ pub struct Discovery {
     /// The latest session that was used.
     client: Arc<Mutex<Client>>,
     path: String,
+    given_acl: Option<Vec<Acl>>,
+    /// By the path of the service, whose znode may have an ACL of its own.
+    acls: Arc<Mutex<BTreeMap<String, RecipeAcl>>>,
 }
 
 impl Discovery {
@@ -47,7 +52,16 @@ impl Discovery {
         Discovery {
             client: Arc::new(Mutex::new(client.repeating_reads())),
             path: path.to_owned(),
+            given_acl: None,
+            acls: Arc::default(),
         }
+    }
+
+    /// Sets the ACL of the services' znodes, in place of the [inherited](crate#acls) one.
+    #[must_use]
+    pub fn acl(mut self, acl: &[Acl]) -> Discovery {
+        self.given_acl = Some(acl.to_vec());
+        self
     }
 
     /// Registers an instance until the registration is dropped, or the client is closed. It outlasts
@@ -63,8 +77,24 @@ impl Discovery {
         let path = named_child("register", &service, &instance.id)?;
         let data = to_json(&path, instance)?;
         let client = self.client().clone();
-        let node = KeptNode::create(&client, &path, &data, &Acl::open()).await?;
-        Ok(Registration { node, path })
+        let acl = self.acl_of(&client, &service);
+        let node = KeptNode::keep(&client, &path, &data, &acl, Lifetime::Client).await;
+        Ok(Registration {
+            node: node.map_err(|cause| failed("create", &path, cause))?,
+            name: instance.name.clone(),
+            id: instance.id.clone(),
+            path,
+        })
+    }
+
+    fn acl_of(&self, client: &Client, service: &str) -> RecipeAcl {
+        let mut acls = crate::lock(&self.acls);
+        let new = || RecipeAcl::new(client, service);
+        let mut acl = acls.entry(service.to_owned()).or_insert_with(new).clone();
+        if let Some(given) = &self.given_acl {
+            acl.set(given);
+        }
+        acl
     }
 
     /// The names of the services, in no particular order. A service may have no instance any more.
@@ -110,9 +140,7 @@ impl Discovery {
                 return Ok(instances);
             }
             match cache.changed().await {
-                Err(error) if ends_session(error.cause) => {
-                    cache = self.watch_service(service).await?;
-                }
+                Err(error) if ends_session(error.cause) => {}
                 changed => changed?,
             }
         }
@@ -159,7 +187,7 @@ fn instances<P: DeserializeOwned>(
     service: &str,
 ) -> Result<Vec<Instance<P>>, ValueError> {
     let (mut instances, mut mismatch) = (Vec::new(), None);
-    for (path, node) in cache.nodes() {
+    for (path, node) in cache.nodes()? {
         // Every field has a default, so any object would pass for an instance.
         let outline = serde_json::from_slice::<Instance<IgnoredAny>>(&node.data);
         let is_instance = outline.is_ok_and(|it| !it.id.is_empty() || it.address.is_some());
@@ -186,8 +214,11 @@ fn to_json<P: Serialize>(path: &str, instance: &Instance<P>) -> Result<Vec<u8>, 
 
 /// A registered instance. Dropping it removes the instance.
 #[derive(Debug)]
+#[must_use = "the instance is removed when this is dropped"]
 pub struct Registration {
     node: KeptNode,
+    name: String,
+    id: String,
     path: String,
 }
 
@@ -198,7 +229,8 @@ impl Registration {
     /// If the payload cannot be serialized, or the registration has ended for good. The write
     /// happens later, so only [`Registration::failure`] reports its refusal.
     pub fn update<P: Serialize>(&self, instance: &Instance<P>) -> Result<(), ValueError> {
-        self.node.set_data(&to_json(&self.path, instance)?);
+        let instance = instance.renamed(&self.name, &self.id);
+        self.node.set_data(&to_json(&self.path, &instance)?);
         let end = self.failure().filter(|_| self.node.has_ended());
         end.map_or(Ok(()), |error| Err(error.into()))
     }

@@ -3,6 +3,7 @@
 use super::lock::{Lock, LockGuard};
 use crate::{Client, Error};
 use recipes::Claim;
+use zk_types::Acl;
 
 /// An election among programs. The leader leads until it gives the leadership up or its session
 /// ends.
@@ -37,7 +38,7 @@ impl Election {
 
     /// The election at `path`, shared with Curator's `LeaderLatch`.
     pub fn latch(client: &Client, path: &str) -> Election {
-        let lock = Lock::claiming(client, path, Claim::Latch);
+        let lock = Lock::new(client, path).claiming(Claim::Latch);
         Election { lock }
     }
 
@@ -45,6 +46,13 @@ impl Election {
     #[must_use]
     pub fn named(self, name: &str) -> Election {
         let lock = self.lock.named(name);
+        Election { lock }
+    }
+
+    /// As [`Lock::acl`].
+    #[must_use]
+    pub fn acl(self, acl: &[Acl]) -> Election {
+        let lock = self.lock.acl(acl);
         Election { lock }
     }
 

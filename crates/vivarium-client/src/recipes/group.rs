@@ -1,5 +1,6 @@
 //! Group membership.
 
+use super::acl::RecipeAcl;
 use super::cached_tree::CachedTree;
 use super::kept_node::{KeptNode, Lifetime};
 use super::{failed, named_child};
@@ -28,7 +29,7 @@ use zk_types::Acl;
 pub struct Group {
     client: Client,
     path: String,
-    acl: Vec<Acl>,
+    acl: RecipeAcl,
 }
 
 /// A member of a group.
@@ -47,14 +48,14 @@ impl Group {
         Group {
             client: client.clone(),
             path: path.to_owned(),
-            acl: Acl::open().to_vec(),
+            acl: RecipeAcl::new(client, path),
         }
     }
 
-    /// Sets the ACL of the nodes that the group creates. The default is the open ACL.
+    /// Sets the ACL of the group's znodes, in place of the [inherited](crate#acls) one.
     #[must_use]
     pub fn acl(mut self, acl: &[Acl]) -> Group {
-        self.acl = acl.to_vec();
+        self.acl.set(acl);
         self
     }
 
@@ -78,7 +79,7 @@ impl Group {
     /// As [`CachedTree::open`].
     pub async fn members(&self) -> Result<Vec<Member>, Error> {
         let cache = CachedTree::children(&self.client, &self.path).await?;
-        Ok(members(&cache, &self.path))
+        members(&cache, &self.path)
     }
 
     /// Waits until the members differ from `known`, and returns them.
@@ -88,7 +89,7 @@ impl Group {
     pub async fn members_but(&self, known: &[Member]) -> Result<Vec<Member>, Error> {
         let mut cache = CachedTree::children(&self.client, &self.path).await?;
         loop {
-            let members = members(&cache, &self.path);
+            let members = members(&cache, &self.path)?;
             if members != known {
                 return Ok(members);
             }
@@ -97,8 +98,8 @@ impl Group {
     }
 }
 
-fn members(cache: &CachedTree, group: &str) -> Vec<Member> {
-    let nodes = cache.nodes().into_iter();
+fn members(cache: &CachedTree, group: &str) -> Result<Vec<Member>, Error> {
+    let nodes = cache.nodes()?.into_iter();
     let members = nodes.filter_map(|(path, node)| {
         let (_, name) = path.rsplit_once('/').filter(|_| path != group)?;
         Some(Member {
@@ -106,11 +107,12 @@ fn members(cache: &CachedTree, group: &str) -> Vec<Member> {
             data: node.data,
         })
     });
-    members.collect()
+    Ok(members.collect())
 }
 
 /// A session's membership of a group. Dropping it leaves the group.
 #[derive(Debug)]
+#[must_use = "the member leaves the group when this is dropped"]
 pub struct Membership {
     node: KeptNode,
 }

@@ -1,6 +1,7 @@
 //! An ephemeral node that survives session expiry. A background task runs one [`Presence`] recipe
 //! after another, and publishes the node's state.
 
+use super::acl::RecipeAcl;
 use super::task::RecipeHandle;
 use super::{ends_session, failed};
 use crate::runtime::paced;
@@ -22,6 +23,7 @@ use zk_types::{Acl, ErrorCode};
 ///
 /// Once its client has expired, closing a [`Client::new_session`] of that client also ends the node
 /// for good, and only [`KeptNode::failure`] tells. Open a job's session with [`Client::open`].
+#[must_use = "the node is deleted when this is dropped"]
 pub struct KeptNode {
     path: String,
     /// Dropping this deletes the node.
@@ -54,7 +56,9 @@ impl KeptNode {
         data: &[u8],
         acl: &[Acl],
     ) -> Result<KeptNode, Error> {
-        let node = KeptNode::keep(client, path, data, acl, Lifetime::Client).await;
+        let mut given = RecipeAcl::new(client, path);
+        given.set(acl);
+        let node = KeptNode::keep(client, path, data, &given, Lifetime::Client).await;
         node.map_err(|cause| failed("create", path, cause))
     }
 
@@ -62,7 +66,7 @@ impl KeptNode {
         client: &Client,
         path: &str,
         data: &[u8],
-        acl: &[Acl],
+        acl: &RecipeAcl,
         lifetime: Lifetime,
     ) -> Result<KeptNode, ClientError> {
         let (data, updates) = watch::channel(data.to_vec());
@@ -70,7 +74,7 @@ impl KeptNode {
         let keeper = Keeper {
             client: client.clone(),
             path: path.to_owned(),
-            acl: acl.to_vec(),
+            acl: acl.clone(),
             lifetime,
             data: updates,
             status: published,
@@ -131,7 +135,7 @@ impl fmt::Debug for KeptNode {
 struct Keeper {
     client: Client,
     path: String,
-    acl: Vec<Acl>,
+    acl: RecipeAcl,
     lifetime: Lifetime,
     data: watch::Receiver<Vec<u8>>,
     status: watch::Sender<Status>,
@@ -185,7 +189,8 @@ impl Keeper {
                 | ClientError::Closed
                 | ClientError::TooManyRequests { .. }
                 | ClientError::TooLong { .. }
-                | ClientError::Path(_) => return,
+                | ClientError::Path(_)
+                | ClientError::Recipe(_) => return,
             };
             let runtime = self.client.runtime();
             runtime.timeout(delay, dropped(&mut self.data)).await;
@@ -194,17 +199,22 @@ impl Keeper {
 
     /// Keeps the node until an error. Returns `None` once its owner has had it deleted.
     async fn keep(&mut self) -> Option<ClientError> {
-        // A sync confirms a session with a quorum, and needs no read permission.
         let client = self.client.repeating_reads();
-        tokio::select! {
+        let prepared = async {
+            // A sync confirms a session with a quorum, and needs no read permission.
+            client.sync("/").await.map_err(|error| error.cause)?;
+            self.acl.get(&client).await
+        };
+        let acl = tokio::select! {
             biased;
             () = dropped(&mut self.data) => return None,
-            synced = client.sync("/") => if let Err(error) = synced {
-                return Some(error.cause);
+            acl = prepared => match acl {
+                Ok(acl) => acl,
+                Err(error) => return Some(error),
             },
-        }
+        };
         let data = self.data.borrow_and_update().clone();
-        let presence = Presence::new(&self.path, data, self.acl.clone(), client.session().id);
+        let presence = Presence::new(&self.path, data, acl, client.session().id);
         let presence = presence.or_older(self.accepted.take());
         let mut recipe = RecipeHandle::start(&self.client, presence, Presence::leave);
         // Read all under one lock: the recipe may finish on another thread in between.

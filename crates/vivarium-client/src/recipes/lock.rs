@@ -1,7 +1,8 @@
 //! A distributed lock: the async API over the [`Contender`] state machine, whose state is a
 //! [`Standing`].
 
-use super::task::RecipeHandle;
+use super::acl::RecipeAcl;
+use super::task::{RecipeHandle, Turn};
 use super::{failed, token, within};
 use crate::{Client, Error, SessionLease};
 use client_core::{ClientError, MultiOp};
@@ -21,25 +22,25 @@ pub struct Lock {
     path: String,
     claim: Claim,
     name: String,
-    acl: Vec<Acl>,
+    acl: RecipeAcl,
     is_container: bool,
 }
 
 impl Lock {
     /// The lock at `path`. The node is created on first use.
     pub fn new(client: &Client, path: &str) -> Lock {
-        Lock::claiming(client, path, Claim::Lock)
-    }
-
-    pub(super) fn claiming(client: &Client, path: &str, claim: Claim) -> Lock {
         Lock {
             client: client.clone(),
             path: path.to_owned(),
-            claim,
+            claim: Claim::Lock,
             name: String::new(),
-            acl: Acl::open().to_vec(),
+            acl: RecipeAcl::new(client, path),
             is_container: false,
         }
+    }
+
+    pub(super) fn claiming(self, claim: Claim) -> Lock {
+        Lock { claim, ..self }
     }
 
     /// Sets the name that [`Lock::contenders`] returns for this contender.
@@ -49,10 +50,10 @@ impl Lock {
         self
     }
 
-    /// Sets the ACL of the nodes that the lock creates. The default is the open ACL.
+    /// Sets the ACL of the lock's znodes, in place of the [inherited](crate#acls) one.
     #[must_use]
     pub fn acl(mut self, acl: &[Acl]) -> Lock {
-        self.acl = acl.to_vec();
+        self.acl.set(acl);
         self
     }
 
@@ -77,17 +78,27 @@ impl Lock {
     }
 
     fn contend(&self) -> RecipeHandle<Contender> {
-        let mut contender = Contender::new(Place {
+        let place = Place {
             directory: self.path.clone(),
             claim: self.claim,
             token: token(),
             data: self.name.clone().into_bytes(),
-            acl: self.acl.clone(),
-        });
-        if self.is_container {
-            contender = contender.in_container();
-        }
-        RecipeHandle::start_connected(&self.client, contender, Contender::release)
+            acl: Vec::new(),
+        };
+        let is_container = self.is_container;
+        let contender = move |acl| {
+            let contender = Contender::new(Place {
+                acl,
+                ..place.clone()
+            });
+            if is_container {
+                contender.in_container()
+            } else {
+                contender
+            }
+        };
+        let turn = Turn::UntilItBegins;
+        RecipeHandle::start_creating(&self.client, &self.acl, turn, contender, Contender::release)
     }
 
     async fn granted(&self, recipe: &RecipeHandle<Contender>) -> Result<Grant, Error> {
@@ -100,8 +111,8 @@ impl Lock {
             },
             (Standing::Failed(error), _) => error,
             (Standing::Lost, _) => ClientError::Server(ErrorCode::NoNode),
-            // The runtime that ran the contender has ended.
-            _ => ClientError::Closed,
+            // The contender never began, or its runtime has ended.
+            _ => recipe.refusal().unwrap_or(ClientError::Closed),
         };
         Err(failed("acquire", &self.path, cause))
     }
@@ -170,6 +181,7 @@ impl Lock {
 /// A holder that needs the lock again clones the guard, and the inner section releases or drops its
 /// clone.
 #[derive(Clone)]
+#[must_use = "the lock or leadership is released when this is dropped"]
 pub struct LockGuard {
     held: Arc<Held>,
 }

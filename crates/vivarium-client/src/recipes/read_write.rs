@@ -3,6 +3,7 @@
 use super::lock::{Lock, LockGuard};
 use crate::{Client, Error};
 use recipes::Claim;
+use zk_types::Acl;
 
 /// A lock that many readers hold at once, or one writer. A waiting writer holds up the readers
 /// behind it.
@@ -18,10 +19,18 @@ pub struct ReadWriteLock {
 impl ReadWriteLock {
     /// The lock at `path`.
     pub fn new(client: &Client, path: &str) -> ReadWriteLock {
+        let lock = Lock::new(client, path);
         ReadWriteLock {
-            read: Lock::claiming(client, path, Claim::Read),
-            write: Lock::claiming(client, path, Claim::Write),
+            read: lock.clone().claiming(Claim::Read),
+            write: lock.claiming(Claim::Write),
         }
+    }
+
+    /// As [`Lock::acl`].
+    #[must_use]
+    pub fn acl(self, acl: &[Acl]) -> ReadWriteLock {
+        let (read, write) = (self.read.acl(acl), self.write.acl(acl));
+        ReadWriteLock { read, write }
     }
 
     /// As [`Lock::in_container`].

@@ -4,7 +4,7 @@
 use crate::Client;
 use crate::clock::Clock;
 use crate::driver::Answer;
-use client_core::WatchedEvent;
+use client_core::{ClientError, WatchedEvent};
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{
     self, AbortHandle, Abortable, BoxStream, FuturesUnordered, SelectAll, StreamExt,
@@ -19,6 +19,8 @@ pub(super) struct Running<M> {
     driver: Driver<M>,
     /// `None` before the recipe's turn, and after its end.
     client: Option<Client>,
+    /// Why the recipe never began.
+    refusal: Option<ClientError>,
     clock: Clock,
     task: Option<Waker>,
     answers: FuturesUnordered<BoxFuture<'static, (Ask, Answer)>>,
@@ -34,11 +36,10 @@ type Events = Abortable<BoxStream<'static, (Ask, Option<WatchedEvent>)>>;
 
 impl<M: Recipe> Running<M> {
     pub(super) fn new(client: &Client, machine: M) -> Self {
-        let random = client.runtime().random_seed();
-        let seed = u64::from_be_bytes(*random.first_chunk().expect("a seed has 32 bytes"));
         Running {
-            driver: Driver::new(machine, seed),
+            driver: driver(client, machine),
             client: None,
+            refusal: None,
             clock: client.driver().clock.clone(),
             task: None,
             answers: FuturesUnordered::new(),
@@ -56,6 +57,25 @@ impl<M: Recipe> Running<M> {
     pub(super) fn begin(&mut self, client: Client) {
         self.client = Some(client);
         self.update(|_| {});
+    }
+
+    /// Begins with `machine` in place of the present one, or ends without a request.
+    pub(super) fn begin_with(&mut self, client: Client, machine: Result<M, ClientError>) {
+        match machine {
+            _ if self.driver.is_over() => {}
+            Ok(machine) => {
+                self.driver = driver(&client, machine);
+                self.begin(client);
+            }
+            Err(error) => {
+                self.refusal = Some(error);
+                self.stop(|_| {});
+            }
+        }
+    }
+
+    pub(super) fn refusal(&self) -> Option<ClientError> {
+        self.refusal
     }
 
     /// Changes the machine. Its new requests precede any that the caller makes afterwards.
@@ -164,4 +184,10 @@ impl<M: Recipe> Running<M> {
             self.events.clear();
         }
     }
+}
+
+fn driver<M: Recipe>(client: &Client, machine: M) -> Driver<M> {
+    let random = client.runtime().random_seed();
+    let seed = u64::from_be_bytes(*random.first_chunk().expect("a seed has 32 bytes"));
+    Driver::new(machine, seed)
 }

@@ -1,7 +1,8 @@
 //! A distributed semaphore: the async API over the [`recipes::Lease`] state machine, whose state is
 //! a [`Tenure`].
 
-use super::task::RecipeHandle;
+use super::acl::RecipeAcl;
+use super::task::{RecipeHandle, Turn};
 use super::{failed, token, within};
 use crate::{Client, Error, SessionLease};
 use client_core::ClientError;
@@ -13,7 +14,9 @@ use zk_types::{Acl, ErrorCode};
 /// A number of leases that clients of the ensemble share. The next free lease goes to the client
 /// with the longest wait.
 ///
-/// All clients must name the same number of leases.
+/// The directory of the leases stores their number, as kazoo does, and a client with another number
+/// is refused. To change the size, set that znode's data to the new number. A directory without a
+/// number is accepted: an empty one gets this client's, and other data stays.
 ///
 /// ```no_run
 /// use vivarium_client::recipes::Semaphore;
@@ -31,20 +34,19 @@ pub struct Semaphore {
     client: Client,
     pool: Pool,
     name: String,
-    acl: Vec<Acl>,
+    acl: RecipeAcl,
 }
 
 impl Semaphore {
     /// The semaphore with this many leases at `path`, shared with kazoo's `Semaphore`. Its clients
-    /// queue at `path` followed by `-__lock__`, so if one of them names it `/`, all must.
-    ///
-    /// kazoo stores the number of leases at `path`, and checks it. This does neither.
+    /// queue at `path` followed by `-__lock__`, so once one of them has named it `/`, those that
+    /// use another name are refused.
     pub fn new(client: &Client, path: &str, leases: usize) -> Semaphore {
         Semaphore::with_pool(client, Pool::new(path, leases))
     }
 
     /// The semaphore with this many leases at `path`, shared with Curator's
-    /// `InterProcessSemaphoreV2`.
+    /// `InterProcessSemaphoreV2`. The number is in `path/leases`, but Curator does not check it.
     pub fn of_curator(client: &Client, path: &str, leases: usize) -> Semaphore {
         Semaphore::with_pool(client, Pool::of_curator(path, leases))
     }
@@ -52,9 +54,9 @@ impl Semaphore {
     fn with_pool(client: &Client, pool: Pool) -> Semaphore {
         Semaphore {
             client: client.clone(),
+            acl: RecipeAcl::new(client, pool.directory()),
             pool,
             name: String::new(),
-            acl: Acl::open().to_vec(),
         }
     }
 
@@ -65,18 +67,19 @@ impl Semaphore {
         self
     }
 
-    /// Sets the ACL of the nodes that the semaphore creates. The default is the open ACL.
+    /// Sets the ACL of the semaphore's znodes, in place of the [inherited](crate#acls) one.
     #[must_use]
     pub fn acl(mut self, acl: &[Acl]) -> Semaphore {
-        self.acl = acl.to_vec();
+        self.acl.set(acl);
         self
     }
 
     /// Waits for a lease. Dropping the future ends the wait.
     ///
     /// # Errors
-    /// When the session ends, or a request is refused. `NoNode` when another client deleted this
-    /// client's place in the queue or its new lease; the call may be repeated.
+    /// When the session ends, a request is refused, or the semaphore has another size. `NoNode` when
+    /// another client deleted this client's place in the queue or its new lease; the call may be
+    /// repeated.
     pub async fn acquire(&self) -> Result<Lease, Error> {
         let recipe = self.queue();
         let session = self.granted(&recipe).await?;
@@ -84,9 +87,10 @@ impl Semaphore {
     }
 
     fn queue(&self) -> RecipeHandle<recipes::Lease> {
-        let name = self.name.clone().into_bytes();
-        let lease = recipes::Lease::new(&self.pool, &token(), name, self.acl.clone());
-        RecipeHandle::start_connected(&self.client, lease, recipes::Lease::give_back)
+        let (pool, token, name) = (self.pool.clone(), token(), self.name.clone().into_bytes());
+        let lease = move |acl| recipes::Lease::new(&pool, &token, name.clone(), acl);
+        let (turn, stop) = (Turn::UntilItBegins, recipes::Lease::give_back);
+        RecipeHandle::start_creating(&self.client, &self.acl, turn, lease, stop)
     }
 
     async fn granted(&self, recipe: &RecipeHandle<recipes::Lease>) -> Result<SessionLease, Error> {
@@ -98,8 +102,10 @@ impl Semaphore {
             },
             Tenure::Failed(error) => error,
             Tenure::Lost => ClientError::Server(ErrorCode::NoNode),
-            // The runtime that ran the lease has ended.
-            Tenure::Waiting | Tenure::Returned | _ => ClientError::Closed,
+            // The lease never began, or its runtime has ended.
+            Tenure::Waiting | Tenure::Returned | _ => {
+                recipe.refusal().unwrap_or(ClientError::Closed)
+            }
         };
         Err(failed("acquire", self.pool.directory(), cause))
     }
@@ -120,6 +126,7 @@ impl Semaphore {
 }
 
 /// A lease of a semaphore. Dropping it returns it.
+#[must_use = "the lease is returned when this is dropped"]
 pub struct Lease {
     recipe: RecipeHandle<recipes::Lease>,
     session: SessionLease,

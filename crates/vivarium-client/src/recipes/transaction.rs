@@ -1,6 +1,7 @@
 //! A transaction whose outcome is known.
 
-use super::task::RecipeHandle;
+use super::acl::RecipeAcl;
+use super::task::{RecipeHandle, Turn};
 use super::{failed, token};
 use crate::Client;
 use crate::error::MultiError;
@@ -12,6 +13,8 @@ use zk_types::{Acl, Zxid};
 /// it was committed, and retries if it was not.
 ///
 /// For that check it creates an ephemeral marker node, which it deletes afterwards.
+/// Finding the marker's [ACL](crate#acls) takes a round trip. Clones share it, so begin frequent
+/// transactions with a clone of an empty one.
 ///
 /// ```no_run
 /// use vivarium_client::recipes::Transaction;
@@ -30,6 +33,7 @@ use zk_types::{Acl, Zxid};
 pub struct Transaction {
     client: Client,
     marks: String,
+    acl: RecipeAcl,
     ops: Vec<MultiOp>,
 }
 
@@ -50,8 +54,15 @@ impl Transaction {
         Transaction {
             client: client.clone(),
             marks: marks.to_owned(),
+            acl: RecipeAcl::new(client, marks),
             ops: Vec::new(),
         }
+    }
+
+    /// Sets the ACL of the marker and its directory, in place of the [inherited](crate#acls) one.
+    pub fn acl(mut self, acl: &[Acl]) -> Transaction {
+        self.acl.set(acl);
+        self
     }
 
     /// Adds a write.
@@ -99,11 +110,18 @@ impl Transaction {
     /// could find out, or could read its zxid. A server that keeps closing the connection over the
     /// request, because it does not know `create2`, also gives `ConnectionLoss`.
     pub async fn commit(self) -> Result<Committed, MultiError> {
-        let Transaction { client, marks, ops } = self;
+        let Transaction {
+            client,
+            marks,
+            acl,
+            ops,
+        } = self;
         let paths = ops.iter().map(crate::client::path_of).map(str::to_owned);
         let mut paths = paths.collect::<Vec<_>>().into_iter();
-        let transaction = recipes::Transaction::new(&marks, &token(), ops, Acl::open().to_vec());
-        let mut recipe = RecipeHandle::start(&client, transaction, |_| {});
+        let (directory, token) = (marks.clone(), token());
+        let machine = move |acl| recipes::Transaction::new(&directory, &token, ops.clone(), acl);
+        let turn = Turn::UntilItBegins;
+        let mut recipe = RecipeHandle::start_creating(&client, &acl, turn, machine, |_| {});
         recipe.detach();
         let verdict = recipe.until(|transaction| transaction.verdict().cloned());
         let cause = match verdict.await {
@@ -116,8 +134,8 @@ impl Transaction {
                 });
             }
             Some(Verdict::Failed(error)) => error,
-            // The runtime that ran the transaction has ended.
-            _ => ClientError::ConnectionLoss,
+            // The transaction never began, or its runtime has ended.
+            _ => recipe.refusal().unwrap_or(ClientError::ConnectionLoss),
         };
         Err(failed("commit", &marks, cause).into())
     }

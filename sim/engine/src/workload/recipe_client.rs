@@ -15,8 +15,8 @@ use self::single_request::SingleRequest;
 pub(crate) use self::usage::{COUNTER, DOUBLE_BARRIER, GROUP, RecipeKind, WorkPhase};
 use client_core::{ClientError, ClientRequest, EventKind, Response, Ticket, WatchedEvent};
 use recipes::{
-    Addition, Ask, Attendance, Cache, Claim, Consumer, Contender, Delivery, Gate, Input, Lease,
-    Output, Participant, Presence, Producer, Recipe, Seat, Standing, Sum,
+    Addition, Ask, Attendance, Cache, Claim, Consumer, Contender, Delivery, Gate, Input, Item,
+    Lease, Output, Participant, Presence, Producer, Recipe, Seat, Standing, Sum,
 };
 use sim_core::internal::Rng;
 use sim_oracles::rule::Rule;
@@ -69,6 +69,8 @@ const SINGLE_REQUEST: Slot = 2;
 pub(crate) enum Outcome {
     /// The server confirmed that an item with this data was enqueued.
     Put(String),
+    /// The consumer has worked on this item.
+    Took(Item),
     /// The consumer removed the item with this data.
     Acknowledged(String),
     /// The session ended before the answer to an acknowledgement.
@@ -214,14 +216,20 @@ impl RecipeClient {
         }
     }
 
-    /// The session is over, and with it the machines that depend on the session.
+    /// The session is over, and with it all machines but a cache.
     pub(crate) fn on_session_end(&mut self) {
+        let cache = match &self.machines[READER] {
+            Some(Machine::Cache(cache)) => cache.resumed(),
+            _ => None,
+        };
+        if cache.is_none() {
+            self.cached_mzxids.clear();
+        }
         self.reap_finished();
         if let Some(data) = self.acknowledging.take() {
             self.outcomes.push(Outcome::MaybeAcknowledged(data));
         }
-        self.machines = [None, None, None];
-        self.cached_mzxids.clear();
+        self.machines = [None, cache.map(Machine::Cache), None];
         self.last_checked = None;
         self.pending.clear();
         self.outgoing.clear();

@@ -38,6 +38,8 @@ pub(crate) struct RecipeWorkload {
     enqueued: BTreeSet<String>,
     /// The data of items that were acknowledged, or may have been.
     consumed: BTreeSet<String>,
+    /// The name of each item that was taken, by its data, which is unique to one put.
+    item_names: BTreeMap<Vec<u8>, String>,
     /// By client. An entry stays until the client reports that it has passed, or tries again.
     barrier_waits: BTreeMap<usize, BarrierWait>,
     /// The results of all additions to the counter.
@@ -349,6 +351,14 @@ impl RecipeWorkload {
         let who = client_name(client);
         match outcome {
             Outcome::Put(data) => drop(self.enqueued.insert(data)),
+            Outcome::Took(item) => {
+                Rule::QueuedOnce.checked();
+                let first = self.item_names.insert(item.data, item.name.clone());
+                if let Some(first) = first.filter(|first| *first != item.name) {
+                    let seen = format!("one put queued {first} and {}", item.name);
+                    return violation(Rule::QueuedOnce, seen);
+                }
+            }
             Outcome::Acknowledged(data) | Outcome::MaybeAcknowledged(data) => {
                 self.consumed.insert(data);
             }

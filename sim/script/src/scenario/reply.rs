@@ -116,7 +116,7 @@ fn without_error_name(part: &str) -> String {
 pub fn error_name(error: ClientError) -> String {
     let name = match error {
         ClientError::Server(code) => return format!("{code:?}"),
-        ClientError::Path(_) => "BadArguments",
+        ClientError::Path(_) | ClientError::Recipe(_) => "BadArguments",
         ClientError::SessionExpired => "SessionExpired",
         ClientError::AuthFailed => "AuthFailed",
         ClientError::ConnectionLoss => "ConnectionLoss",

@@ -3,7 +3,7 @@
 use super::*;
 
 stories!(
-    an_item_is_queued_at_least_once,
+    an_item_is_queued_once,
     a_consumer_waits_for_an_item_and_acknowledges_it,
     a_consumer_takes_the_first_free_item_and_returns_it,
     an_addition_is_applied_once_despite_a_conflict,
@@ -13,11 +13,16 @@ stories!(
     a_cache_follows_its_tree_down_to_its_depth,
 );
 
-fn an_item_is_queued_at_least_once(plan: Plan) -> Run<Producer> {
-    let mut run = Run::new(Producer::new("/queue", 7, b"work".to_vec(), acl()), plan);
+fn an_item_is_queued_once(plan: Plan) -> Run<Producer> {
+    let is_undisturbed = plan.faults.is_empty();
+    let producer = Producer::new("/queue", 7, "me", b"work".to_vec(), acl());
+    let mut run = Run::new(producer, plan);
     let path = run.end().outcome().cloned().unwrap().unwrap();
-    assert!(path.starts_with("/queue/entries/entry-007-"), "{path}");
-    assert_eq!(run.server.data(&path).unwrap(), b"work");
+    let item = "/queue/entries/entry-007-0000000000";
+    assert!(path.map_or(!is_undisturbed, |path| path == item));
+    assert_eq!(run.server.children("/queue"), ["entries"]);
+    assert_eq!(run.server.children("/queue/entries").len(), 1);
+    assert_eq!(run.server.data(item).unwrap(), b"work");
     run
 }
 
@@ -152,7 +157,10 @@ fn a_cache_follows_its_tree_down_to_its_depth(plan: Plan) -> Run<Cache> {
     fn assert_holds(run: &mut Run<Cache>, paths: &[&str], changes: u64) {
         run.settle();
         let cache = run.driver.recipe();
-        let cached = cache.nodes().map(|(path, node)| (path, &*node.data));
+        let cached = cache
+            .nodes()
+            .unwrap()
+            .map(|(path, node)| (path, &*node.data));
         let stored = paths.iter().map(|it| (*it, run.server.data(it).unwrap()));
         assert!(cached.eq(stored), "{cache:?}");
         assert!(cache.is_complete());

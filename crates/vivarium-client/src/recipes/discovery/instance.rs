@@ -80,6 +80,23 @@ impl Instance {
     }
 }
 
+impl<P> Instance<P> {
+    pub(super) fn renamed(&self, name: &str, id: &str) -> Instance<&P> {
+        Instance {
+            name: name.to_owned(),
+            id: id.to_owned(),
+            address: self.address.clone(),
+            port: self.port,
+            ssl_port: self.ssl_port,
+            payload: self.payload.as_ref(),
+            registration_time: self.registration_time,
+            service_type: self.service_type.clone(),
+            uri_spec: self.uri_spec.clone(),
+            enabled: self.enabled,
+        }
+    }
+}
+
 fn nothing<P>() -> Option<P> {
     None
 }

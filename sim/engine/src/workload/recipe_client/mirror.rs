@@ -68,7 +68,7 @@ impl RecipeClient {
         let Some(Machine::Cache(cache)) = &self.machines[READER] else {
             return;
         };
-        for (path, node) in cache.nodes() {
+        for (path, node) in cache.nodes().into_iter().flatten() {
             let zxid = node.stat.mzxid;
             match self.cached_mzxids.get_mut(path) {
                 Some(latest) if zxid < *latest => {

@@ -2,7 +2,7 @@
 //! releases the client's lock, lease or other resource. A round is one complete use, such as
 //! acquiring and releasing a lock.
 
-use super::{MAIN, Machine, READER, RecipeClient, SINGLE_REQUEST};
+use super::{MAIN, Machine, Outcome, READER, RecipeClient, SINGLE_REQUEST};
 use crate::workload::recipe_client::last_item::LastItem;
 use crate::workload::recipe_client::single_request::deletion;
 use recipes::{
@@ -157,7 +157,7 @@ impl RecipeClient {
     /// cache is loading.
     pub(crate) fn members(&self) -> Option<Vec<(String, SessionId, String)>> {
         let cache = self.complete_cache()?;
-        let members = cache.nodes().filter(|(path, _)| *path != GROUP);
+        let members = cache.nodes().ok()?.filter(|(path, _)| *path != GROUP);
         let members = members.map(|(path, node)| {
             let member_data = String::from_utf8_lossy(&node.data).into_owned();
             (path.to_owned(), node.stat.ephemeral_owner, member_data)
@@ -240,8 +240,8 @@ impl RecipeClient {
 
     pub(super) fn put(&mut self, data: String) {
         let priority = u16::try_from(self.rng.below(3)).expect("small");
-        let acl = Acl::open().to_vec();
-        let producer = Producer::new(QUEUE, priority, data.clone().into_bytes(), acl);
+        let (token, acl) = (self.token(), Acl::open().to_vec());
+        let producer = Producer::new(QUEUE, priority, &token, data.clone().into_bytes(), acl);
         self.start(MAIN, Machine::Producer(producer, data));
     }
 
@@ -264,6 +264,7 @@ impl RecipeClient {
             && self.acknowledging.is_none()
         {
             self.acknowledging = Some(String::from_utf8_lossy(&item.data).into_owned());
+            self.outcomes.push(Outcome::Took(item));
             consumer.acknowledge();
         } else if work_phase == WorkPhase::Busy && self.rng.percent(3) {
             consumer.give_back();

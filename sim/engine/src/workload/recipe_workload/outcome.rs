@@ -29,7 +29,7 @@ impl Workload {
         let expected: Vec<_> = expected.collect();
         self.clients.iter().find_map(|client| {
             let known = client.recipe.as_ref()?.complete_cache().map(|cache| {
-                let nodes = cache.nodes();
+                let nodes = cache.nodes().into_iter().flatten();
                 let nodes = nodes.map(|(path, node)| (path, (node.stat.mzxid, node.data.clone())));
                 nodes.collect::<Vec<_>>()
             });

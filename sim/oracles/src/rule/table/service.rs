@@ -417,6 +417,9 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
         LossNoticed R15 Safety "loss noticed"
             "a holder learns that its node was deleted"
             "every listing of the queue by a holder";
+        QueuedOnce R16 Safety "queued once"
+            "one put queues at most one item"
+            "every acknowledgement: no two items have the same data";
     }
     Operator {
         RequestedMembers O1 Safety "requested members"
