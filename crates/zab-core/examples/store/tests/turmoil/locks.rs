@@ -2,7 +2,7 @@
 
 use crate::client::Client;
 use crate::shell::{OnRequest, host, now};
-use crate::{heal, inflict_faults, restart, seeds, start};
+use crate::{cut_power, heal, inflict_faults, restart, seeds, start};
 use session::{ErrorCode, Instant, SessionId};
 use std::cell::RefCell;
 use std::ops::Range;
@@ -11,6 +11,8 @@ use std::time::Duration;
 use store::{Caller, Reply, Request, SESSION_TIMEOUT_MS, Server, VOTERS};
 
 const TIMEOUT: Duration = Duration::from_millis(SESSION_TIMEOUT_MS as u64);
+
+const CLIENTS: [&str; 3] = ["c1", "c2", "c3"];
 
 /// After the random faults, and the isolation of each server.
 const END: Duration = Duration::from_secs(80);
@@ -59,22 +61,30 @@ fn overlap(turns: &[Range<Instant>]) -> Option<&[Range<Instant>]> {
 fn simulate(seed: u64, on_request: OnRequest) -> turmoil::Result<Vec<Range<Instant>>> {
     let (mut sim, machines) = start(seed, on_request);
     let turns = Rc::new(RefCell::new(Vec::new()));
-    let seen = turns.clone();
-    sim.client("clients", async move {
-        let (a, b, c) = tokio::try_join!(biased; take_turns(1), take_turns(2), take_turns(3))?;
-        seen.replace([a, b, c].concat());
-        Ok(())
-    });
+    for name in CLIENTS {
+        let turns = turns.clone();
+        sim.client(name, async move {
+            let own = take_turns().await?;
+            turns.borrow_mut().extend(own);
+            Ok(())
+        });
+    }
 
     inflict_faults(&mut sim, &machines, seed)?;
-    // Clients still reach a leader that is cut off from its peers, for longer than a session lasts.
-    for victim in VOTERS {
+    // Each server in turn is cut off together with a client. Its peers restart, and so elect a
+    // successor well before a leader notices that it is alone.
+    for victim in 0..3 {
         run_for(&mut sim, Duration::from_secs(5))?;
-        for other in VOTERS.into_iter().filter(|other| *other != victim) {
-            sim.partition(host(victim), host(other));
+        for other in (0..3).filter(|other| *other != victim) {
+            sim.partition(host(VOTERS[victim]), host(VOTERS[other]));
+            sim.partition(CLIENTS[victim], host(VOTERS[other]));
+            cut_power(&mut sim, &machines, other);
         }
         run_for(&mut sim, Duration::from_secs(10))?;
         heal(&mut sim);
+        for server in VOTERS {
+            sim.repair(CLIENTS[victim], host(server));
+        }
     }
     while !sim.step()? {
         restart(&mut sim);
@@ -93,8 +103,8 @@ fn run_for(sim: &mut turmoil::Sim, time: Duration) -> turmoil::Result {
     Ok(())
 }
 
-async fn take_turns(port: u16) -> turmoil::Result<Vec<Range<Instant>>> {
-    let (mut client, mut turns) = (Client::bind(port).await?, Vec::new());
+async fn take_turns() -> turmoil::Result<Vec<Range<Instant>>> {
+    let (mut client, mut turns) = (Client::bind(1).await?, Vec::new());
     while turmoil::elapsed() < END {
         let opened = client.call(SessionId::NONE, Request::OpenSession).await;
         if let Some(Reply::Session(session)) = opened {
