@@ -47,6 +47,6 @@ impl Clock {
             return frozen;
         }
         let ms = i64::try_from(now / 1_000).expect("runs are short");
-        WallTime(START_WALL_MS + ms + self.wall_offset_ms)
+        WallTime((START_WALL_MS + ms).saturating_add(self.wall_offset_ms))
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::emptiness::HAS_OTHER_RUNNER;
 use crate::fault::Fault;
+use proptest::arbitrary::any;
 use proptest::collection::{SizeRange, vec};
 use proptest::strategy::{NewTree, Strategy, ValueTree};
 use proptest::test_runner::TestRunner;
@@ -9,22 +10,24 @@ use std::fmt::Debug;
 
 /// The kinds of fault with their weights. Healing is frequent, so that the cluster
 /// often has a majority.
-const KINDS: [(usize, Kind); 12] = [
-    (7, |_, _| Fault::Heal),
-    (3, |machine, _| Fault::Restart(machine)),
-    (3, |machine, _| Fault::Crash(machine)),
-    (3, |machine, _| Fault::Isolate(machine)),
-    (3, |machine, _| Fault::PowerLoss(machine)),
-    (1, |machine, _| Fault::Pause(machine)),
-    (1, Fault::Partition),
-    (1, |machine, _| Fault::ResetConnections(machine)),
-    (1, |machine, _| Fault::DiskError(machine)),
-    (1, |machine, _| Fault::StallDisk(machine)),
-    (1, |machine, _| Fault::WipeDisk(machine)),
-    (1, |machine, _| Fault::CorruptDisk(machine)),
+const KINDS: [(usize, Kind); 13] = [
+    (7, |_, _, _| Fault::Heal),
+    (3, |machine, _, _| Fault::Restart(machine)),
+    (3, |machine, _, _| Fault::Crash(machine)),
+    (3, |machine, _, _| Fault::Isolate(machine)),
+    (3, |machine, _, _| Fault::PowerLoss(machine)),
+    (1, |machine, _, _| Fault::Pause(machine)),
+    (1, |one, other, _| Fault::Partition(one, other)),
+    (1, |machine, _, _| Fault::ResetConnections(machine)),
+    (1, |machine, _, _| Fault::DiskError(machine)),
+    (1, |machine, _, _| Fault::StallDisk(machine)),
+    (1, |machine, _, _| Fault::WipeDisk(machine)),
+    (1, |machine, _, _| Fault::CorruptDisk(machine)),
+    (2, |machine, _, millis| Fault::StepClock(machine, millis)),
 ];
 
-type Kind = fn(usize, usize) -> Fault;
+/// Makes a fault from two machines and the milliseconds of a clock step.
+type Kind = fn(usize, usize, i64) -> Fault;
 
 /// A proptest strategy for `count` faults of every kind on `machines` machines. It shrinks to a
 /// list from which no fault can be removed, even below `count`. A fault that is needed only as a
@@ -36,8 +39,11 @@ pub fn faults(machines: usize, count: impl Into<SizeRange>) -> impl Strategy<Val
     assert!(machines > 0, "faults need at least one machine");
     let weighted = KINDS.map(|(weight, kind)| std::iter::repeat_n(kind, weight));
     let kinds: Vec<Kind> = weighted.into_iter().flatten().collect();
-    let choices = (0..kinds.len(), 0..machines, 0..machines);
-    let fault = choices.prop_map(move |(kind, one, other)| kinds[kind](one, other));
+    // From a quarter of a second to a year, in either direction.
+    let steps = (8..36_u32, any::<bool>())
+        .prop_map(|(bits, is_back)| if is_back { -1_i64 << bits } else { 1 << bits });
+    let choices = (0..kinds.len(), 0..machines, 0..machines, steps);
+    let fault = choices.prop_map(move |(kind, one, other, step)| kinds[kind](one, other, step));
     minimal_lists(vec(fault, count), Some(Fault::Heal))
 }
 

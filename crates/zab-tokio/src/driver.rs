@@ -87,7 +87,7 @@ pub(crate) fn run<M>(
     let (clock, unsent_bytes_max) = (Clock::start(), unsent_bytes_max(&settings));
     let recover = || -> Result<_, StartError> {
         let mut disk = open_disk(&directory, missing)?;
-        let node = Node::<M>::start(settings, &mut disk, clock.now())?;
+        let node = Node::<M>::start(settings, &mut disk, clock.now(), clock::wall_time())?;
         let events = channels.events.clone();
         let threads = DiskThreads::start(&disk, move |it| drop(events.send(Event::Disk(it))));
         let threads = threads.map_err(StartError::Thread)?;

@@ -1,8 +1,10 @@
 mod cancellations;
 mod contradictions;
 mod digests;
+mod elapsed;
 mod emptiness;
 mod expiry;
+mod founding;
 mod large_states;
 mod live_state;
 mod membership;
@@ -292,6 +294,7 @@ fn the_built_in_checks_catch_lost_commands() {
             buy(&mut cluster, 0);
             cluster.inflict(Fault::Crash(0));
             cluster.environment.disk(0).wipe();
+            cluster.found(0).unwrap();
             cluster.inflict(Fault::Heal);
             cluster.run_for(ms(500));
             next(&mut cluster);

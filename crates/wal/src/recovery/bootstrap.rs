@@ -8,7 +8,7 @@ use crate::format::{RecordId, as_u64, names};
 use crate::snapshot::write_snapshot;
 use crate::{DataIdentity, Directory, Disk, DiskOp, File, Wal, WalConfig};
 use alloc::vec::Vec;
-use zk_types::{Epoch, Promise, SnapshotMeta, Standing};
+use zk_types::{Epoch, Promise, ServerId, SnapshotMeta, Standing};
 
 /// Why a data directory cannot be bootstrapped from a snapshot.
 #[doc(hidden)]
@@ -87,6 +87,17 @@ impl Wal {
         // The identity is written last, because the directories are not valid without it.
         owner::initialize(&mut access, identity, promise, &manifest)?;
         Ok(())
+    }
+
+    /// Whether [`Wal::recover`] would initialize the directories. Changes nothing.
+    ///
+    /// # Errors
+    /// When the disk fails, or the files are misplaced or another server's.
+    #[doc(hidden)]
+    pub fn is_unused<D: Disk>(disk: &mut D, me: ServerId) -> Result<bool, RecoveryError<D::Error>> {
+        let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
+        let owner = owner::find(&mut access, me)?;
+        Ok(matches!(owner, owner::Owner::Nobody))
     }
 
     /// The server whose data is in the directories, `None` for empty ones. Changes nothing.

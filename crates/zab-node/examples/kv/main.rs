@@ -49,7 +49,8 @@ fn run(me: u16, home: &Path) -> Result<(), Box<dyn Error>> {
     let started = std::time::Instant::now();
     let now = || Instant::ZERO + started.elapsed();
     let mut disk = FileDisk::new(DataDirectories::open(home, home, WhenMissing::Create)?);
-    let mut node = Node::<Map>::start(settings, &mut disk, now())?;
+    let wall_time = std::time::UNIX_EPOCH.elapsed()?;
+    let mut node = Node::<Map>::start(settings, &mut disk, now(), wall_time)?;
 
     let (events, inbox) = channel();
     listen(7100 + me, None, events.clone())?;

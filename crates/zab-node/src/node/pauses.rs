@@ -104,6 +104,7 @@ impl<M: StateMachine> Node<M> {
             return None;
         }
         self.links.on_own_pause(duration);
+        self.clock.on_pause(now + self.settings.peer_timeout);
         let activity = self.pauses.activity?;
         if let Some(omitted) = self.pauses.count(now, duration) {
             self.notify(Notice::Paused {

@@ -4,6 +4,7 @@
 mod addresses;
 mod cancelling;
 mod failures;
+mod founding;
 mod link_timers;
 #[path = "../../examples/kv/map.rs"]
 mod map;
@@ -20,6 +21,7 @@ mod serde_types;
 mod shared_records;
 mod shell_mistakes;
 mod single;
+mod time;
 mod transfers;
 mod versions;
 mod wire;

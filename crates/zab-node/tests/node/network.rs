@@ -1,14 +1,15 @@
 //! Nodes with the default timeouts on a network without delays, for tests that choose each input.
 
-use crate::single::{Rounds, settings};
+use crate::single::{Rounds, found_once, settings};
 use crate::versions::{Narrow, for_narrow};
+use quorum_proto::{Decoder, PeerFrame, PortKind};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use zab_node::{
-    Directory, Disk, DiskOp, File, FreeSpace, Input, Instant, LinkId, MemberAddress, MemoryDisk,
-    Node, Notice, Output, PeerPort, RequestError, RequestId, ServerId, Settings, StateMachine,
-    UnknownCommand, accepted_link,
+    Context, Directory, Disk, DiskOp, File, FreeSpace, Input, Instant, LinkId, MemberAddress,
+    MemoryDisk, Node, Notice, Output, PeerPort, RequestError, RequestId, ServerId, Settings,
+    StateMachine, UnknownCommand, accepted_link,
 };
 
 /// The commands, in the order in which they were applied.
@@ -40,6 +41,10 @@ pub(crate) struct Network {
     pub(crate) hung: BTreeSet<u64>,
     /// These nodes' disks report that they have no free space, and hang at a snapshot.
     pub(crate) full: BTreeSet<u64>,
+    /// The handshakes of these nodes state the version of release 0.1.12.
+    pub(crate) of_0_1_12: BTreeSet<u64>,
+    /// Those of each [`Output::Changed`].
+    pub(crate) contexts: Vec<Context>,
     pub(crate) stops: Vec<(u64, UnknownCommand)>,
     pub(crate) answers: BTreeMap<u64, Result<(), RequestError>>,
     pub(crate) notices: Vec<(u64, Notice)>,
@@ -80,7 +85,9 @@ impl Network {
         (settings.me, settings.seed) = (ServerId(id), [low; 32]);
         settings.seed[31] ^= high;
         change(&mut settings);
-        Node::start(settings, self.disks.entry(id).or_default(), self.now).unwrap()
+        let disk = self.disks.entry(id).or_default();
+        found_once(&settings, disk);
+        Node::start(settings, disk, self.now, self.now.since(Instant::ZERO)).unwrap()
     }
 
     /// The node's files whose names start with `prefix`.
@@ -211,7 +218,12 @@ impl Network {
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "these tests need no others")]
-    fn carry_out(&mut self, me: u64, output: Output<()>) {
+    fn carry_out(&mut self, me: u64, mut output: Output<()>) {
+        if let Output::Send { bytes, .. } = &mut output
+            && self.of_0_1_12.contains(&me)
+        {
+            state_version_10(bytes);
+        }
         let mut answer = |id: RequestId, it| assert_eq!(self.answers.insert(id.0, it), None);
         if let (Output::Send { link, bytes }, Some(sent)) = (&output, &mut self.sent) {
             let end = self.wires.get(&(me, *link));
@@ -250,10 +262,25 @@ impl Network {
                 _ => {}
             },
             Output::Close { link } => self.close((me, link)),
+            Output::Changed(change) => self.contexts.push(change.context),
             Output::Notice(notice) => self.notices.push((me, notice)),
             Output::Members(members) => self.lists.push((me, members)),
             Output::Stop(error) => self.stops.push((me, error)),
             _ => {}
+        }
+    }
+}
+
+/// Changes the handshake at the start of `bytes`, if there is one.
+fn state_version_10(bytes: &mut Vec<u8>) {
+    for port in [PortKind::Election, PortKind::Quorum] {
+        let (mut decoder, mut rest) = (Decoder::new(port, 1 << 16), &bytes[..]);
+        if let Ok(Some(PeerFrame::Handshake(mut handshake))) = decoder.next_frame_in(&mut rest) {
+            handshake.version = 10;
+            let mut changed = Vec::new();
+            PeerFrame::Handshake(handshake).encode(&mut changed);
+            changed.extend(rest);
+            *bytes = changed;
         }
     }
 }

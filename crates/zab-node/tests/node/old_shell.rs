@@ -27,7 +27,8 @@ impl Shell {
         self.starts += 1;
         let mut settings = settings(3);
         (settings.me, settings.seed) = (ServerId(id), [self.starts; 32]);
-        let node = Node::start(settings, self.disks.entry(id).or_default(), self.now);
+        let disk = self.disks.entry(id).or_default();
+        let node = Node::start(settings, disk, self.now, self.now.since(Instant::ZERO));
         self.nodes.insert(id, node.unwrap());
     }
 

@@ -63,7 +63,8 @@ fn a_node_says_why_it_rejects_a_peer() {
 /// What node 1 of a cluster with data first sends to the election port of node 2.
 fn handshake() -> Vec<u8> {
     let (disk, now) = (&mut serving().disks.remove(&1).unwrap(), Instant::ZERO);
-    let mut node = Node::<Numbers>::start(settings(3), disk, now).unwrap();
+    let mut node =
+        Node::<Numbers>::start(settings(3), disk, now, now.since(Instant::ZERO)).unwrap();
     let mut sent = Vec::new();
     for _ in 0..100 {
         match node.poll() {
@@ -82,7 +83,8 @@ fn handshake() -> Vec<u8> {
 #[test]
 fn swapped_ports_are_explained_without_the_servers_config_file() {
     let (disk, now) = (&mut zab_node::MemoryDisk::default(), Instant::ZERO);
-    let mut node = Node::<Numbers>::start(settings(3), disk, now).unwrap();
+    let mut node =
+        Node::<Numbers>::start(settings(3), disk, now, now.since(Instant::ZERO)).unwrap();
     let (link, port, bytes) = (accepted_link(1), PeerPort::Quorum, &handshake());
     node.step(now, Input::Accepted { link, port });
     node.step(now, Input::Bytes { link, bytes });

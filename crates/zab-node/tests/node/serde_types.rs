@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use sim_core::internal::SimDisk;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::time::Duration;
 use wal::DiskOp;
 use zab_node::{Disk, Input, Instant, Node, Notice, Output, RequestError, StateMachine};
 
@@ -119,8 +120,9 @@ fn a_renamed_field_stops_a_node_at_its_command_and_fails_a_start_from_its_snapsh
     let owner = Some("alice".into());
     submit(&mut node, Before { owner });
     run(&mut node, &mut disk);
-    let restart =
-        |disk: &mut SimDisk| Node::<History<After>>::start(settings(1), disk, Instant::ZERO);
+    let restart = |disk: &mut SimDisk| {
+        Node::<History<After>>::start(settings(1), disk, Instant::ZERO, Duration::ZERO)
+    };
     let mut after = restart(&mut disk).unwrap();
     let names_it = |it: &Output<()>| matches!(it, Output::Stop(stop) if stop.reason.contains("unknown field `owner`"));
     assert!(run(&mut after, &mut disk).iter().any(names_it));

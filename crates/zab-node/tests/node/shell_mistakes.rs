@@ -6,7 +6,13 @@ use std::time::Duration;
 use zab_node::{Input, Instant, LinkId, MemoryDisk, Node, Notice, Output, PeerPort, ShellMistake};
 
 fn start() -> Node<Map> {
-    Node::start(settings(3), &mut MemoryDisk::default(), Instant::ZERO).unwrap()
+    Node::start(
+        settings(3),
+        &mut MemoryDisk::default(),
+        Instant::ZERO,
+        Duration::ZERO,
+    )
+    .unwrap()
 }
 
 fn mistakes(node: &mut Node<Map>) -> Vec<ShellMistake> {

@@ -59,8 +59,17 @@ pub(crate) fn run<M: StateMachine>(
     outputs
 }
 
+/// Founds a sole voter's cluster, unless the disk was used. Only a test knows that it lost no disk.
+pub(crate) fn found_once(settings: &Settings, disk: &mut impl Disk) {
+    if settings.members.len() == 1 {
+        let result = zab_node::found(settings, disk);
+        assert!(matches!(result, Ok(()) | Err(StartError::AlreadyUsed)));
+    }
+}
+
 pub(crate) fn start<M: StateMachine>(settings: Settings, disk: &mut SimDisk) -> Node<M> {
-    let mut node = Node::start(settings, disk, Instant::ZERO).unwrap();
+    found_once(&settings, disk);
+    let mut node = Node::start(settings, disk, Instant::ZERO, Duration::ZERO).unwrap();
     run(&mut node, disk);
     node
 }
@@ -108,7 +117,7 @@ fn a_sole_voter_refuses_to_start_from_a_corrupt_log() {
         |(file, bytes): &(&wal::File, &[u8])| file.name.starts_with("log.") && bytes[0] != 0;
     let segment = disk.durable_files().find(is_used).unwrap().0.clone();
     disk.flip_bit(&segment, 300, 0);
-    let error = Node::<Map>::start(settings(1), &mut disk, Instant::ZERO).err();
+    let error = Node::<Map>::start(settings(1), &mut disk, Instant::ZERO, Duration::ZERO).err();
     assert!(matches!(
         error,
         Some(StartError::Recovery(RecoveryError::Damaged { .. }))
@@ -148,7 +157,8 @@ fn invalid_settings_are_rejected_before_the_disk_is_touched() {
     for change in changes {
         let (mut settings, mut disk) = (settings(1), SimDisk::default());
         change(&mut settings);
-        let error = Node::<Map>::start(settings.clone(), &mut disk, Instant::ZERO).err();
+        let error =
+            Node::<Map>::start(settings.clone(), &mut disk, Instant::ZERO, Duration::ZERO).err();
         assert!(
             matches!(error, Some(StartError::Settings(_))),
             "{settings:?}"
@@ -163,7 +173,9 @@ fn a_failover_timeout_without_effect_is_a_warning() {
         let (mut settings, mut disk) = (settings(1), SimDisk::default());
         settings.failover_timeout = failover_ms.map(Duration::from_millis);
         settings.peer_timeout = Duration::from_millis(peer_ms);
-        let mut node = Node::<Map>::start(settings, &mut disk, Instant::ZERO).unwrap();
+        found_once(&settings, &mut disk);
+        let mut node =
+            Node::<Map>::start(settings, &mut disk, Instant::ZERO, Duration::ZERO).unwrap();
         let warning = |output| {
             let Output::Notice(notice) = output else {
                 return None;
@@ -266,7 +278,7 @@ fn a_snapshot_keeps_its_pieces_while_commands_are_applied() {
     assert!(disk.newest_snapshot().is_some());
     assert_eq!(start::<Lines>(settings(1), &mut disk).state().0, lines);
 
-    let error = Node::<Map>::start(settings(1), &mut disk, Instant::ZERO).err();
+    let error = Node::<Map>::start(settings(1), &mut disk, Instant::ZERO, Duration::ZERO).err();
     assert!(matches!(
         error,
         Some(StartError::Recovery(RecoveryError::StateRefused { .. }))
@@ -276,7 +288,8 @@ fn a_snapshot_keeps_its_pieces_while_commands_are_applied() {
 #[test]
 fn a_node_stops_at_a_command_that_it_cannot_decode() {
     let mut disk = written();
-    let mut node = Node::<Lines>::start(settings(1), &mut disk, Instant::ZERO).unwrap();
+    let mut node =
+        Node::<Lines>::start(settings(1), &mut disk, Instant::ZERO, Duration::ZERO).unwrap();
     submit(&mut node, "line".into());
     let outputs = run(&mut node, &mut disk);
     assert!(

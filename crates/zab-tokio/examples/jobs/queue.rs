@@ -22,7 +22,7 @@ struct Lease {
     /// The claim's zxid. A later claim has a larger one, so a storage system can refuse a worker
     /// that was replaced.
     token: u64,
-    /// By the leader's clock, which all nodes agree on.
+    /// By `Context::elapsed`, which no wrong wall clock can make run fast.
     expires: Duration,
 }
 
@@ -60,13 +60,13 @@ impl StateMachine for Queue {
                 let is_free = |job: &Job| {
                     job.lease
                         .as_ref()
-                        .is_none_or(|it| it.expires <= context.time)
+                        .is_none_or(|it| it.expires <= context.elapsed)
                 };
                 let Some((&id, job)) = self.jobs.iter_mut().find(|(_, job)| is_free(job)) else {
                     return Reply::Empty;
                 };
                 let token = context.zxid.0;
-                let expires = context.time + Duration::from_secs(seconds.into());
+                let expires = context.elapsed + Duration::from_secs(seconds.into());
                 job.lease = Some(Lease { token, expires });
                 let text = job.text.clone();
                 Reply::Claimed { id, token, text }

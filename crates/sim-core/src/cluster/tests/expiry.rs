@@ -16,8 +16,8 @@ impl StateMachine for Lease {
     type Reply = ();
 
     fn apply_with(&mut self, owner: u8, context: Context) {
-        if context.time >= self.until {
-            (self.owner, self.until) = (owner, context.time + ms(600_000));
+        if context.elapsed >= self.until {
+            (self.owner, self.until) = (owner, context.elapsed + ms(600_000));
         }
     }
 }

@@ -1,0 +1,99 @@
+//! Tells the first start of a sole voter from a start after it has lost its disk.
+//!
+//! The two look the same, so the first needs a mark on the disk, which is lost with the data.
+//! Otherwise:
+//!
+//! 1. A begins as the only voter. B and C are added, and A's list stays as it was.
+//! 2. A loses its disk, and starts again.
+//! 3. It leads a new, empty cluster beside that of B and C, and both acknowledge commands.
+
+use super::{Settings, StartError};
+use alloc::format;
+use alloc::string::String;
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::{Rng, SeedableRng};
+use wal::{Directory, Disk, DiskOp, File, Recovered, RecoveryError, Unread, Wal};
+use zk_types::{Epoch, Standing, mutant};
+
+/// Marks an unused disk as that of a new cluster's node, and starts nothing. A node that is the
+/// only voter in [`Settings::members`] does not [start](crate::Node::start) from an empty disk
+/// without this. With more voters it is optional, and has the effect of [`Settings::is_new`].
+///
+/// Make it a separate step, which an operator takes once. **Never call it because the disk is
+/// empty:** a node that has lost its disk would then bootstrap a second cluster.
+///
+/// # Errors
+/// When a setting is invalid, the disk fails, or it was used or marked before.
+pub fn found<D: Disk>(settings: &Settings, disk: &mut D) -> Result<(), StartError<D::Error>> {
+    settings.validate().map_err(StartError::Settings)?;
+    if !Wal::is_unused(disk, settings.me)? {
+        return Err(StartError::AlreadyUsed);
+    }
+    let storage_id = ChaCha8Rng::from_seed(settings.seed).next_u64();
+    let (directory, name) = (Directory::Log, mark_name(storage_id));
+    let file = File { directory, name };
+    let write = DiskOp::Write {
+        file: file.clone(),
+        offset: 0,
+        bytes: b"This directory may bootstrap a new cluster.\n".to_vec(),
+    };
+    let sync = DiskOp::Sync { file: file.clone() };
+    for op in [write, sync, DiskOp::SyncDirectory { directory }] {
+        disk.run(&op).map_err(|error| RecoveryError::Disk {
+            doing: "write",
+            file: Some(file.clone()),
+            error,
+        })?;
+    }
+    // The identity comes last, so after a crash the disk is either marked or still unused.
+    Wal::recover(settings.wal(), disk, storage_id, &mut Unread)?;
+    Ok(())
+}
+
+/// With the storage id, the mark means nothing to files that replace the ones that it was made for.
+fn mark_name(storage_id: u64) -> String {
+    format!("founded.{storage_id:016x}")
+}
+
+fn is_sole_voter(settings: &Settings) -> bool {
+    mutant!("founder-needs-no-mark", return false);
+    settings.members.keys().eq([&settings.me])
+}
+
+/// Call this before recovery, which would leave files on the disk.
+pub(super) fn refuse_unused_disk<D: Disk>(
+    settings: &Settings,
+    disk: &mut D,
+) -> Result<(), StartError<D::Error>> {
+    if is_sole_voter(settings) && Wal::is_unused(disk, settings.me)? {
+        return Err(StartError::NotFounded);
+    }
+    Ok(())
+}
+
+/// Whether this node may bootstrap a cluster with a majority of other marked nodes. Refuses a sole
+/// voter whose files are only those of an earlier start with another list.
+pub(super) fn check_mark<D: Disk>(
+    settings: &Settings,
+    disk: &mut D,
+    recovered: &Recovered,
+) -> Result<bool, StartError<D::Error>> {
+    if !recovered.is_empty() || recovered.promise.standing != Standing::Fresh {
+        return Ok(false);
+    }
+    let files = disk.list().map_err(|error| RecoveryError::Disk {
+        doing: "list",
+        file: None,
+        error,
+    })?;
+    let name = mark_name(recovered.identity.storage_id);
+    let is_marked = files.iter().any(|(file, _)| file.name == name);
+    if !is_sole_voter(settings) {
+        return Ok(is_marked);
+    }
+    // A promise shows that the bootstrap has begun, or that an operator has called `refound`.
+    if !is_marked && recovered.promise.accepted == Epoch(0) {
+        return Err(StartError::NotFounded);
+    }
+    Ok(false)
+}
