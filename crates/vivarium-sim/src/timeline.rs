@@ -11,7 +11,7 @@ use self::access::{Access, Kind};
 pub(crate) use self::connection::Connection;
 use self::lease::Lease;
 use self::sessions::Sessions;
-use sim_core::internal::Micros;
+use sim_core::internal::{ALL_EVENTS_HINT, Micros, shows_all_events};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::time::Duration;
@@ -88,16 +88,24 @@ impl Timeline {
 
     /// A heading, and the most relevant rows. `name` names a machine.
     pub(crate) fn render(&self, name: impl Fn(usize) -> String) -> String {
-        let shown = selection::most_relevant(self, ROWS_SHOWN);
+        let shown = if shows_all_events() {
+            self.rows.keys().copied().collect()
+        } else {
+            selection::most_relevant(self, ROWS_SHOWN)
+        };
         let (count, total) = (shown.len(), self.count);
         let heading = format!("These are {count} of its {total} events; ** marks a fault:");
-        self.list(heading, shown, name)
+        let lines = self.list(heading, shown, name);
+        if (count as u64) < total {
+            return format!("{lines}\n{ALL_EVENTS_HINT}");
+        }
+        lines
     }
 
     /// A heading, the faults, and the rows about a znode and its children.
     pub(crate) fn history(&self, path: &str, name: impl Fn(usize) -> String) -> String {
         let mut heading = format!("The history of {path}; ** marks a fault");
-        if self.count >= PRUNE_INTERVAL && !self.followed.iter().any(|it| it == path) {
+        if (self.rows.len() as u64) < self.count && !self.followed.iter().any(|it| it == path) {
             heading += ". Old events are missing; call Simulation::report_history to keep them";
         }
         let rows = self.rows.iter();
@@ -128,7 +136,7 @@ impl Timeline {
     fn append(&mut self, now: Micros, row: Row) -> u64 {
         self.count += 1;
         self.rows.insert(self.count, (now, row));
-        if self.count.is_multiple_of(PRUNE_INTERVAL) {
+        if self.count.is_multiple_of(PRUNE_INTERVAL) && !shows_all_events() {
             let kept = selection::most_relevant(self, ROWS_KEPT);
             self.rows.retain(|number, (_, row)| {
                 kept.contains(number)

@@ -9,11 +9,11 @@ use std::time::Duration;
 pub struct Call<O, R> {
     /// The operation that was passed to `record`.
     pub operation: O,
-    /// The caller's machine, as reports number it; `None` outside a simulation.
+    /// The caller's machine, as reports number it; `None` outside a simulated task.
     pub client: Option<usize>,
     /// What became of the call.
     pub outcome: Outcome<R>,
-    /// The simulated time of its start; `None` outside a simulation.
+    /// The simulated time of its start; `None` outside a simulated task.
     pub started_at: Option<Duration>,
     /// The simulated time of its return; `None` also if it has not returned.
     pub returned_at: Option<Duration>,

@@ -5,6 +5,7 @@
 //! Linux, a thread without a name inherits its parent's. So the simulation's thread has a unique
 //! name while it runs applications.
 
+use super::Boundary;
 use std::fs;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
@@ -15,14 +16,15 @@ const OWN_NAME: &str = "/proc/thread-self/comm";
 /// A thread that was joined, or whose scope has ended, is still listed for a moment.
 const EXIT_WAIT_MS: u32 = 1_000;
 
-pub(crate) struct ThreadWatch {
+/// Notices the threads that are started while it exists.
+pub struct ThreadWatch {
     marker: String,
     original_name: Vec<u8>,
 }
 
 impl ThreadWatch {
     /// Returns `None` if threads cannot be watched on this system.
-    pub(crate) fn start() -> Option<ThreadWatch> {
+    pub fn start() -> Option<ThreadWatch> {
         static WATCHES: AtomicU32 = AtomicU32::new(0);
         let mut original_name = fs::read(OWN_NAME).ok()?;
         original_name.pop_if(|last| *last == b'\n');
@@ -41,7 +43,7 @@ impl ThreadWatch {
         clippy::disallowed_methods,
         reason = "a thread without a handle cannot be joined"
     )]
-    pub(crate) fn finish(self) {
+    pub fn finish(self, boundary: &Boundary) {
         for _ in 0..EXIT_WAIT_MS {
             // One of them is the simulation's own.
             if self.marked_threads() <= 1 {
@@ -51,7 +53,8 @@ impl ThreadWatch {
         }
         panic!(
             "an application started a thread that is still running, and threads are not simulated; call \
-             vivarium_client::runtime::spawn instead"
+             {}::spawn instead",
+            boundary.module
         );
     }
 

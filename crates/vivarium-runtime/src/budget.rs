@@ -1,4 +1,4 @@
-//! Makes a loop over this crate's futures and streams yield, without letting other work starve them.
+//! Makes a loop over the client's futures and streams yield, without letting other work starve them.
 //!
 //! Tokio gives a task 128 operations in each turn. After those, `select!` and all its channels,
 //! timers and sockets are pending. That alone will not do: busy work that is polled first uses up
@@ -56,18 +56,18 @@ impl Streak {
 }
 
 /// Waits for `future` by the rules of this module.
-pub(crate) async fn paced<F: Future>(future: F) -> F::Output {
+pub async fn paced<F: Future>(future: F) -> F::Output {
     Pace::default().wait(future).await
 }
 
 /// The state of one future or stream.
 #[derive(Debug, Default)]
-pub(crate) struct Pace {
-    pub(crate) has_waited: bool,
+pub struct Pace {
+    pub has_waited: bool,
 }
 
 impl Pace {
-    pub(crate) async fn wait<F: Future>(mut self, future: F) -> F::Output {
+    pub async fn wait<F: Future>(mut self, future: F) -> F::Output {
         let mut future = pin!(future);
         poll_fn(|cx| {
             let held_since = *STREAK.get().held_since(cx);
@@ -77,7 +77,7 @@ impl Pace {
         .await
     }
 
-    pub(crate) fn poll<T>(
+    pub fn poll<T>(
         &mut self,
         cx: &mut Context<'_>,
         poll: impl FnMut(&mut Context<'_>) -> Poll<T>,
@@ -130,14 +130,14 @@ impl Pace {
 /// Tells another thread whether these rules have made a task yield. That holds back every stream of
 /// the task, and not only the one that was polled last.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ForcedYield(Arc<AtomicBool>);
+pub struct ForcedYield(Arc<AtomicBool>);
 
 impl ForcedYield {
-    pub(crate) fn next_on_this_thread() -> Option<ForcedYield> {
+    pub fn next_on_this_thread() -> Option<ForcedYield> {
         NEXT_YIELD.try_with(|next| next.borrow().clone()).ok()
     }
 
-    pub(crate) fn has_happened(&self) -> bool {
+    pub fn has_happened(&self) -> bool {
         self.0.load(Relaxed)
     }
 
@@ -153,7 +153,7 @@ fn has_budget() -> bool {
 
 /// A budget of time.
 #[derive(Debug, Default)]
-pub(crate) struct Slice {
+pub struct Slice {
     began: Option<Instant>,
 }
 
@@ -161,7 +161,7 @@ impl Slice {
     const LENGTH: Duration = Duration::from_millis(10);
 
     /// Whether the task should yield. The slice begins with the first call.
-    pub(crate) fn is_used_up(&mut self) -> bool {
+    pub fn is_used_up(&mut self) -> bool {
         let now = super::now();
         now.saturating_duration_since(*self.began.get_or_insert(now)) >= Slice::LENGTH
     }

@@ -19,7 +19,7 @@ thread_local! {
 
 /// Marks a place where a future or a stream may be ready without waiting. A loop around it never
 /// returns to the executor, so a simulator can find that only by counting the readings of its clock.
-pub(crate) fn checkpoint() {
+pub fn checkpoint() {
     let _ = CURRENT.try_with(|current| {
         let scoped = current.borrow().as_ref().filter(|it| !it.is_tokio).cloned();
         scoped.map(|runtime| runtime.now())
@@ -32,7 +32,7 @@ fn has_workers() -> bool {
 }
 
 #[derive(Clone)]
-pub(crate) struct Handle {
+pub struct Handle {
     runtime: Arc<dyn Runtime>,
     is_tokio: bool,
 }
@@ -43,7 +43,7 @@ impl UnwindSafe for Handle {}
 impl RefUnwindSafe for Handle {}
 
 impl Handle {
-    pub(crate) fn new(runtime: Arc<dyn Runtime>) -> Handle {
+    pub fn new(runtime: Arc<dyn Runtime>) -> Handle {
         let is_tokio = false;
         Handle { runtime, is_tokio }
     }
@@ -54,7 +54,7 @@ impl Handle {
     }
 
     /// The runtime for a new session: this one, unless the caller is on another tokio runtime.
-    pub(crate) fn preferring_the_callers(&self) -> Handle {
+    pub fn preferring_the_callers(&self) -> Handle {
         if self.is_tokio && tokio::runtime::Handle::try_current().is_ok() {
             Handle::on_tokio()
         } else {
@@ -62,7 +62,7 @@ impl Handle {
         }
     }
 
-    pub(crate) fn current() -> Handle {
+    pub fn current() -> Handle {
         Handle::scoped().unwrap_or_else(Handle::on_tokio)
     }
 
@@ -70,13 +70,13 @@ impl Handle {
         CURRENT.try_with(|current| current.borrow().clone()).ok()?
     }
 
-    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+    pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         self.runtime
             .spawn(Box::pin(Scoped::new(self.clone(), task)));
     }
 
     /// Follows a command that has no answer, so that a loop cannot queue them without limit.
-    pub(crate) async fn cooperate(&self) {
+    pub async fn cooperate(&self) {
         if self.is_tokio {
             paced(async {}).await;
         } else {
@@ -87,7 +87,7 @@ impl Handle {
     /// Lets the other tasks run. On tokio, a task that wakes itself overtakes those that have used
     /// up their budget. It must still do so among several workers, because only then can another
     /// worker take it over from a task that blocks.
-    pub(crate) async fn yield_now(&self) {
+    pub async fn yield_now(&self) {
         if self.is_tokio && !has_workers() {
             tokio::task::yield_now().await;
         } else {
@@ -96,7 +96,7 @@ impl Handle {
     }
 
     /// After this many calls of [`Handle::yield_now`], every task that was ready has had a turn.
-    pub(crate) fn yields_per_round(&self) -> u32 {
+    pub fn yields_per_round(&self) -> u32 {
         match self.is_tokio {
             // Tokio wakes the tasks that have used up their budget every 61 turns.
             true if has_workers() => 64,
@@ -107,24 +107,20 @@ impl Handle {
     }
 
     /// Goes behind the tasks that are ready on tokio, without polling for I/O.
-    pub(crate) async fn yield_to_woken(&self) {
+    pub async fn yield_to_woken(&self) {
         if self.is_tokio {
             super::yield_now().await;
         }
     }
 
-    pub(crate) async fn sleep(&self, duration: Duration) {
+    pub async fn sleep(&self, duration: Duration) {
         match self.now().checked_add(duration) {
             Some(deadline) => paced(self.sleep_until(deadline)).await,
             None => future::pending().await,
         }
     }
 
-    pub(crate) async fn timeout<F: Future>(
-        &self,
-        duration: Duration,
-        future: F,
-    ) -> Option<F::Output> {
+    pub async fn timeout<F: Future>(&self, duration: Duration, future: F) -> Option<F::Output> {
         match future::select(pin!(future), pin!(self.sleep(duration))).await {
             Either::Left((output, _)) => Some(output),
             Either::Right(((), _)) => None,

@@ -8,7 +8,7 @@
 
 mod threads;
 
-pub(crate) use self::threads::ThreadWatch;
+pub use self::threads::ThreadWatch;
 use std::any::Any;
 use std::panic::{self, AssertUnwindSafe};
 use std::pin::{Pin, pin};
@@ -19,21 +19,26 @@ use std::thread::{self, ThreadId};
 use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
 use tokio::task::{LocalSet, yield_now};
 
-const TIMER: &str = "used a tokio timer, which does not follow simulated time; call vivarium_client::runtime::sleep \
+// In these messages, `RUNTIME` stands for `Boundary::module`.
+const TIMER: &str = "used a tokio timer, which does not follow simulated time; call RUNTIME::sleep \
     or runtime::timeout instead";
-const SOCKET: &str = "used a tokio socket or other real I/O, which is not simulated; reach ZooKeeper with a Client \
-    opened within the simulation, and replace other services with in-memory stand-ins";
-const TASK: &str = "spawned a tokio task, which the simulation cannot run; call vivarium_client::runtime::spawn instead";
+const SOCKET: &str = "used a tokio socket or other real I/O, which is not simulated; use only the simulation's own \
+    clients or handles, and replace other services with in-memory stand-ins";
+const TASK: &str =
+    "spawned a tokio task, which the simulation cannot run; call RUNTIME::spawn instead";
 const BLOCKING: &str = "used tokio's blocking threads (spawn_blocking, tokio::fs or a DNS lookup), which are not \
-    simulated; do the work in the task, and model its duration with vivarium_client::runtime::sleep";
+    simulated; do the work in the task, and model its duration with RUNTIME::sleep";
 const YIELD: &str = "called tokio::task::yield_now, which waits for the test's tokio runtime; call \
-    vivarium_client::runtime::sleep instead";
+    RUNTIME::sleep instead";
 const ENTERED: &str = "kept a tokio runtime entered across an await, but the simulation cannot run its tasks or \
-    timers; call vivarium_client::runtime::spawn and runtime::sleep instead";
+    timers; call RUNTIME::spawn and runtime::sleep instead";
+const THREAD: &str = "waited for another thread, whose timing the seed does not decide; call RUNTIME::spawn and \
+    runtime::sleep instead of using threads or another runtime";
 
 /// Polls tasks within a tokio runtime that has no drivers and never runs, and which hides the
 /// test's own runtime.
-pub(crate) struct Boundary {
+pub struct Boundary {
+    module: &'static str,
     /// `None` only while it is dropped.
     runtime: Option<Runtime>,
     local_set: LocalSet,
@@ -45,7 +50,8 @@ pub(crate) struct Boundary {
 }
 
 impl Boundary {
-    pub(crate) fn new() -> Boundary {
+    /// `module` is the path by which the user's code reaches `vivarium_runtime`.
+    pub fn new(module: &'static str) -> Boundary {
         let (has_local_task, has_blocking_task) = (Arc::<Flag>::default(), Arc::<Flag>::default());
         let flag = Arc::clone(&has_blocking_task);
         // Tokio asks for a name just before it starts a thread, so unwinding here keeps the work
@@ -61,6 +67,7 @@ impl Boundary {
         let waker = Waker::from(Arc::clone(&has_local_task));
         let _ = Pin::new(&mut local_set).poll(&mut Context::from_waker(&waker));
         Boundary {
+            module,
             runtime: Some(runtime.expect("a runtime without drivers needs no resources")),
             local_set,
             has_local_task,
@@ -73,7 +80,7 @@ impl Boundary {
         }
     }
 
-    pub(crate) fn wakes(&self) -> Arc<Wakes> {
+    pub(super) fn wakes(&self) -> Arc<Wakes> {
         Arc::clone(&self.wakes)
     }
 
@@ -81,7 +88,7 @@ impl Boundary {
     ///
     /// # Panics
     /// If the task panics, or uses tokio's runtime.
-    pub(crate) fn poll<T>(&self, machine: usize, poll: impl FnOnce() -> T) -> T {
+    pub(super) fn poll<T>(&self, machine: usize, poll: impl FnOnce() -> T) -> T {
         let runtime = self.runtime.as_ref().expect("it has not been dropped");
         // The task may have a handle of the test's runtime. One with worker threads gains tasks at
         // any time.
@@ -110,23 +117,24 @@ impl Boundary {
             (is_probe_reliable && self.defer_probe() > probes).then_some(YIELD)
         };
         if let Some(escape) = escape {
-            panic!("the application on machine {machine} {escape}");
+            self.fail(machine, escape);
         }
         outcome.unwrap_or_else(|payload| panic::resume_unwind(payload))
     }
 
     /// # Panics
     /// If another thread has woken a task since the last call.
-    pub(crate) fn check_wakes(&self) {
+    pub fn check_wakes(&self) {
         let machine = self.wakes.woken_from_outside.lock();
         let machine = { machine.unwrap_or_else(PoisonError::into_inner) }.take();
         if let Some(machine) = machine {
-            panic!(
-                "the application on machine {machine} waited for another thread, whose timing the seed does not \
-                 decide; call vivarium_client::runtime::spawn and runtime::sleep instead of using threads or another \
-                 runtime"
-            );
+            self.fail(machine, THREAD);
         }
+    }
+
+    fn fail(&self, machine: usize, escape: &str) -> ! {
+        let escape = escape.replace("RUNTIME", self.module);
+        panic!("the application on machine {machine} {escape}");
     }
 
     /// Yields with the probe's waker, and returns how many references to it exist.
@@ -152,13 +160,13 @@ impl Drop for Boundary {
 
 /// Records wake-ups from other threads. A panic in the waker would only end the thread that called
 /// it.
-pub(crate) struct Wakes {
+pub(super) struct Wakes {
     home: ThreadId,
     woken_from_outside: Mutex<Option<usize>>,
 }
 
 impl Wakes {
-    pub(crate) fn record(&self, machine: usize) {
+    pub(super) fn record(&self, machine: usize) {
         if thread::current().id() != self.home {
             let first = self.woken_from_outside.lock();
             first

@@ -20,7 +20,7 @@ pub(super) struct Tokio {
     home: Option<Handle>,
 }
 
-/// A thread for the timers of callers outside a session's runtime. It starts with the first of them.
+/// A thread for the timers of callers outside their tokio runtime. It starts with the first of them.
 static TIMERS: LazyLock<Option<Handle>> = LazyLock::new(|| {
     let (started, handle) = mpsc::channel();
     let run = move || {
@@ -29,7 +29,7 @@ static TIMERS: LazyLock<Option<Handle>> = LazyLock::new(|| {
             runtime.block_on(std::future::pending::<()>());
         }
     };
-    let thread = thread::Builder::new().name("client timers".to_owned());
+    let thread = thread::Builder::new().name("timers".to_owned());
     thread.spawn(run).ok()?;
     handle.recv().ok()
 });
@@ -55,8 +55,9 @@ impl Runtime for Tokio {
     }
 
     fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {
-        let id = |runtime: &Handle| runtime.id();
-        let is_at_home = Handle::try_current().ok().as_ref().map(id) == self.home.as_ref().map(id);
+        let current = Handle::try_current().ok();
+        let is_at_home = (current.as_ref().zip(self.home.as_ref()))
+            .is_some_and(|(current, home)| current.id() == home.id());
         // The session's runtime may be blocked or gone, and the caller's may have no timers.
         if !is_at_home && let Some(timers) = &*TIMERS {
             let duration = deadline.saturating_duration_since(self.now());
