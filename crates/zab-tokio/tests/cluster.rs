@@ -55,11 +55,15 @@ impl Cluster {
         let reserve = |_| [Port::reserve(), Port::reserve()];
         let ports: Vec<_> = (0..=voters).map(reserve).collect();
         let members = (0..voters).map(|node| (id(node), address_of(&ports[node])));
-        Cluster {
+        let cluster = Cluster {
             home: tempfile::tempdir().unwrap(),
             members: members.collect(),
             ports,
+        };
+        if voters == 1 {
+            cluster.builder(0).found().unwrap();
         }
+        cluster
     }
 
     pub(crate) fn address(&self, node: usize) -> MemberAddress {

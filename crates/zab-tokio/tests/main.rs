@@ -5,7 +5,6 @@
     reason = "a failed test shows the nodes' notices"
 )]
 
-mod accepting;
 mod backup;
 mod cancelling;
 mod cluster;
@@ -13,10 +12,12 @@ mod commands;
 mod differences;
 mod directories;
 mod encoding;
+mod founding;
 mod guide;
 mod large_map;
 mod lifecycle;
 mod members;
+mod members_file;
 mod readme;
 mod resources;
 mod retry;

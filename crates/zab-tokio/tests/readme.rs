@@ -7,7 +7,6 @@ include!("readme/program.rs");
 fn the_program_in_the_readme_keeps_its_total() {
     assert!(include_str!("../README.md").contains(include_str!("readme/program.rs")));
     let cluster = crate::cluster::Cluster::new(1);
-    let members = format!("1={}", cluster.address(0));
-    let run = || crate::cluster::run(add_five(cluster.home.path(), &members)).unwrap();
+    let run = || crate::cluster::run(add_five(cluster.builder(0))).unwrap();
     assert_eq!([run(), run()], [5, 10]);
 }

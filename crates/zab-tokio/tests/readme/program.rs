@@ -1,4 +1,4 @@
-use std::{error::Error, path::Path};
+use std::error::Error;
 use zab_tokio::serde::{Deserialize, Serialize};
 use zab_tokio::{Builder, ServerId, StateMachine};
 
@@ -18,13 +18,15 @@ impl StateMachine for Counter {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let total = add_five(Path::new("data"), "1=127.0.0.1:2888:3888").await?;
-    println!("the total is {total}");
+    let builder = Builder::new(ServerId(1), "data", &"1=127.0.0.1:2888:3888".parse()?);
+    match std::env::args().nth(1).as_deref() {
+        Some("found") => builder.found()?,
+        _ => println!("the total is {}", add_five(builder).await?),
+    }
     Ok(())
 }
 
-async fn add_five(data: &Path, members: &str) -> Result<u64, Box<dyn Error>> {
-    let builder = Builder::new(ServerId(1), data, &members.parse()?);
+async fn add_five(builder: Builder) -> Result<u64, Box<dyn Error>> {
     let node = builder.start::<Counter>().await?;
     node.submit(5).await?;
     let total = node.read(|counter| counter.0).await?;

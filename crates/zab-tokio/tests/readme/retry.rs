@@ -1,6 +1,6 @@
 use std::{collections::BTreeMap, time::Duration};
 use zab_tokio::serde::{Deserialize, Serialize};
-use zab_tokio::{Handle, StateMachine};
+use zab_tokio::{Handle, StateMachine, timeout};
 
 #[derive(Default, Serialize, Deserialize)]
 #[serde(crate = "zab_tokio::serde")]
@@ -35,8 +35,8 @@ impl StateMachine for Flag {
 /// After `false`, the outcome is unknown, and it is safe to call this again.
 async fn set_at_any(nodes: &[Handle<Flag>], set: &Set) -> bool {
     for node in nodes {
-        let attempt = tokio::time::timeout(Duration::from_secs(2), node.submit(set.clone()));
-        if let Ok(Ok(())) = attempt.await {
+        let attempt = timeout(Duration::from_secs(2), node.submit(set.clone()));
+        if let Some(Ok(())) = attempt.await {
             return true;
         }
     }
