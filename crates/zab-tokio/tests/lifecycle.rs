@@ -177,7 +177,11 @@ fn the_directory_and_the_ports_are_free_once_the_owner_knows_of_the_end() {
 fn clusters_with_one_seed_share_a_history_id_only_on_request() {
     let history = |change: fn(zab_tokio::Builder) -> zab_tokio::Builder| {
         let cluster = Cluster::new(1);
-        run(cluster.start_all(|it| change(it.settings(|it| it.seed = [1; 32]))));
+        let seeded = |it: zab_tokio::Builder| change(it.settings(|it| it.seed = [1; 32]));
+        // Founding draws from the seed too.
+        std::fs::remove_dir_all(cluster.home.path().join("0")).unwrap();
+        seeded(cluster.builder(0)).found().unwrap();
+        run(cluster.start_all(seeded));
         std::fs::read(cluster.home.path().join("0/vivarium-1/history")).unwrap()
     };
     assert_ne!(history(|it| it), history(|it| it));
