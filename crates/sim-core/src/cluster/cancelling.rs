@@ -67,6 +67,7 @@ impl<M: Checkable> Cluster<M> {
         }
         if self.cancelled.insert(id) {
             self.oracle.on_cancelled(id, last_epoch);
+            self.note_if_unanswered(id);
         }
         self.step(node, Input::Cancel { id })
     }

@@ -2,14 +2,15 @@
 
 use super::hosts::Host;
 use super::oracle::Check;
-use super::{Checkable, Cluster};
+use super::{Checkable, Cluster, Outcome};
 use crate::clock::{Micros, SECOND};
 use crate::emptiness::{Finding, Subject, judge};
-use crate::property;
+use crate::property::{self, ALL_EVENTS_HINT, shows_all_events};
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::fmt::{self, Write as _};
 use std::time::Duration;
-use zab_node::{Notice, StateMachine};
+use zab_node::{Notice, RequestId, StateMachine};
 
 /// A report shows all faults, this many of the events that directly follow them, and as many of the
 /// latest events.
@@ -22,6 +23,10 @@ pub(super) struct Timeline {
     seed: u64,
     pub(super) now: Micros,
     pub(super) events: Vec<(Micros, Shown, String)>,
+    pub(super) shows_all: bool,
+    has_cut_an_event: bool,
+    /// The requests for which it has noted an effect without a reply.
+    unanswered: BTreeSet<RequestId>,
     is_reported: Cell<bool>,
 }
 
@@ -37,6 +42,9 @@ impl Timeline {
             seed,
             now: 0,
             events: Vec::new(),
+            shows_all: shows_all_events(),
+            has_cut_an_event: false,
+            unanswered: BTreeSet::new(),
             is_reported: Cell::new(false),
         }
     }
@@ -47,7 +55,12 @@ impl fmt::Display for Timeline {
         let seconds = |at: Micros| Duration::from_micros(at).as_secs_f64();
         let (seed, now) = (self.seed, seconds(self.now));
         write!(f, "Seed {seed} failed at {now:.3} s.")?;
-        let recent = self.events.len().saturating_sub(EVENTS_MAX);
+        let events_max = if self.shows_all {
+            usize::MAX
+        } else {
+            EVENTS_MAX
+        };
+        let recent = self.events.len().saturating_sub(events_max);
         if recent > 0 {
             let since = seconds(self.events[recent].0);
             write!(
@@ -67,6 +80,9 @@ impl fmt::Display for Timeline {
             if index < until || index >= recent {
                 write!(f, "\n  {:.3} s: {event}", seconds(*at))?;
             }
+        }
+        if recent > 0 || self.has_cut_an_event {
+            write!(f, "\n{ALL_EVENTS_HINT}")?;
         }
         Ok(())
     }
@@ -99,6 +115,15 @@ impl<M: StateMachine> Drop for Cluster<M> {
                 judge(Subject::Work, Finding::Empty(why));
             }
         }
+        match self.tasks.as_ref().map(|tasks| tasks.added_at) {
+            Some(at) if at < self.environment.now() => judge(Subject::Work, Finding::Happened),
+            Some(_) if !has_failed => {
+                let why = "no simulated time passed after a task was spawned, so it never ran. Call \
+                           `settle` or `run_for` after the last `spawn`";
+                judge(Subject::Work, Finding::Empty(why.into()));
+            }
+            Some(_) | None => {}
+        }
         if !has_failed {
             self.faults.judge();
         }
@@ -111,11 +136,29 @@ impl<M: Checkable> Cluster<M> {
     }
 
     pub(super) fn record_as(&mut self, shown: Shown, mut event: String) {
-        if let Some((end, _)) = event.char_indices().nth(EVENT_CHARS_MAX) {
+        if !self.timeline.shows_all
+            && let Some((end, _)) = event.char_indices().nth(EVENT_CHARS_MAX)
+        {
+            self.timeline.has_cut_an_event = true;
             event.replace_range(end.., "…");
         }
         let now = self.environment.now();
         self.timeline.events.push((now, shown, event));
+    }
+
+    /// Records a command that has taken effect, if its caller has given up or lost the reply. Its
+    /// retry is a common cause of a failure, so every report shows it.
+    pub(super) fn note_if_unanswered(&mut self, id: RequestId) {
+        if (self.cancelled.contains(&id) || matches!(self.outcome(id), Outcome::Failed(_)))
+            && self.oracle.submitted(id).is_none()
+            && let Some(entry) = self.oracle.history.iter().rfind(|entry| entry.id == id)
+            && self.timeline.unanswered.insert(id)
+        {
+            let (number, command, reply) = (id.0, &entry.command, &entry.reply);
+            let event =
+                format!("request {number} took effect without a reply: {command:?} -> {reply:?}");
+            self.record_as(Shown::Always, event);
+        }
     }
 
     /// What is missing when the time for recovery is over.

@@ -1,4 +1,5 @@
 mod cancellations;
+mod clients;
 mod contradictions;
 mod digests;
 mod elapsed;
@@ -14,6 +15,7 @@ mod retries;
 mod search;
 mod settings;
 mod stale_reads;
+mod tasks;
 mod turns;
 mod upgrade_table;
 mod upgrades;

@@ -1,4 +1,4 @@
-//! The guide's client that gives up and retries at another node, and one that retries blindly.
+//! A client without tasks that gives up and retries at another node, and one that retries blindly.
 
 use crate as sim_core;
 
@@ -84,14 +84,4 @@ fn the_search_catches_a_blind_retry() {
         });
     });
     assert!(report.contains("no write is undone"), "{report}");
-}
-
-#[test]
-fn the_guide_shows_this_client() {
-    let guide = include_str!("../../../../../docs/state-machines.md");
-    let mut blocks = guide
-        .split("```")
-        .filter_map(|it| it.strip_prefix("rust\n"));
-    let shown = blocks.find(|it| it.contains("fn a_retry_undoes_no_later_write"));
-    assert!(include_str!("retries.rs").contains(shown.expect("the guide has this test")));
 }
