@@ -65,7 +65,8 @@ fn a_majority_of_founded_nodes_needs_no_other_member() {
             found(&settings, network.disks.entry(id).or_default()).unwrap();
         }
         (1..=2).for_each(|id| network.start(id, |_| ()));
-        network.run_for(5_000);
+        // Their leader first waits for a member with data.
+        network.run_for(60_000);
         assert_eq!(network.nodes[&1].leader().is_some(), serves);
     }
 }
