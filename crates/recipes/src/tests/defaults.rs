@@ -103,6 +103,16 @@ fn a_lease_or_a_put_with_the_token_of_another_fails() {
 }
 
 #[test]
+fn a_put_that_checks_its_permission_to_delete_queues_one_item_after_a_lost_reply() {
+    let producer = Producer::new("/queue", 0, "me", Vec::new(), Vec::new());
+    let mut run = Run::new(producer.checking_delete(), Plan::default());
+    run.server.put("/queue/entries", b"");
+    run.plan.faults.push((0, super::run::LOST_REPLY));
+    assert_eq!(run.end().outcome(), Some(&Ok(None)));
+    assert_eq!(run.server.children("/queue/entries").len(), 1);
+}
+
+#[test]
 fn a_priority_that_would_sort_wrongly_is_refused() {
     let mut producer = Producer::new("/queue", 1_000, "me", Vec::new(), Vec::new());
     let error = ClientError::Recipe(RecipeError::Priority(1_000));
@@ -159,6 +169,26 @@ fn the_nearest_existing_ancestor_decides_in_one_round_trip() {
             assert!(inheritance.is_over());
         }
     }
+}
+
+fn inherited_from(root: Vec<Acl>) -> Vec<Acl> {
+    let mut inheritance = Inheritance::new(&["/"]);
+    round_trip(
+        &mut inheritance,
+        &[Ok(Response::Done), acl(root), Err(NO_NODE)],
+    );
+    inheritance.acl("/").unwrap().unwrap()
+}
+
+#[test]
+fn an_empty_acl_is_inherited_as_the_open_one() {
+    assert_eq!(inherited_from(Vec::new()), Acl::open());
+}
+
+#[test]
+fn a_creator_who_reads_through_the_world_entry_can_remove_its_znodes() {
+    let public = |perms| [entries(perms, "ann:hash"), vec![Acl::world(Perms::READ)]].concat();
+    assert_eq!(inherited_from(public(&["ca", "a"])), public(&["cdwa", "a"]));
 }
 
 #[test]
