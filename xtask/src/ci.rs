@@ -1,13 +1,13 @@
 //! `cargo xtask ci`: runs the lints and tests of CI. `--long` adds differential and mutation
 //! testing, all golden runs, the scenarios with the shipped mechanisms, faults on real servers, and
-//! the example that composes the four crates.
+//! the examples that are workspaces of their own.
 
 use crate::{platform, read_options, simulate, test, workbench};
 use anyhow::{Context, Result};
 use lexopt::Parser;
 use std::ffi::OsString;
 use std::process::ExitCode;
-use xtask::{cargo_for_example, program};
+use xtask::{cargo_for_example, program, root};
 
 const HELP: &str = "\
 Run what CI runs: all tests, and `tidy --lints`, which includes formatting and clippy.
@@ -17,7 +17,8 @@ Usage: cargo xtask ci [--long [--strict]]
   --long   Also run all of `tidy`, compare behaviour with Apache ZooKeeper, check
            that the simulator finds a sample of deliberate bugs, repeat all golden
            runs, run the scenarios with the shipped mechanisms, run twenty seeds on
-           real servers, and a hundred on the example store.
+           real servers and a hundred on the example store, and run the examples
+           on compio and turmoil.
   --strict Fail if Apache ZooKeeper cannot be installed, instead of skipping it.";
 
 const LONG_COMMANDS: [&[&str]; 5] = [
@@ -26,6 +27,12 @@ const LONG_COMMANDS: [&[&str]; 5] = [
     &["interop", "--only", "differential"],
     &["mutants", "--quick"],
     &["real", "--seeds", "0..20"],
+];
+
+/// The cargo subcommand that checks each.
+const SHELL_EXAMPLES: [(&str, &str); 2] = [
+    ("test", "crates/zab-driver/examples/compio"),
+    ("run", "crates/zab-node/examples/turmoil"),
 ];
 
 /// Runs all checks, also after a failure.
@@ -68,6 +75,14 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
         .is_err()
         {
             failed.push("cargo test, in the example store".to_owned());
+        }
+        for (subcommand, folder) in SHELL_EXAMPLES {
+            println!("ci: {folder}");
+            let mut command = cargo_for_example(subcommand);
+            command.current_dir(root().join(folder)).arg("--locked");
+            if xtask::run(&mut command).is_err() {
+                failed.push(format!("cargo {subcommand}, in {folder}"));
+            }
         }
     }
     // The tests and their build leave cores idle at times, and a low priority fills just those gaps.
