@@ -6,6 +6,7 @@ use crate::{Members, Notice, StartError};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
+use std::net::IpAddr;
 use std::path::{self, Path, PathBuf};
 use wal_fs::WhenMissing;
 use zab_node::{MemberAddress, ServerId};
@@ -56,7 +57,12 @@ impl MembersFile {
             Err(error) if error.kind() == ErrorKind::NotFound => None,
             read => Some(read.map_err(|error| self.unusable(error))?),
         };
-        let stored = text.map(|text| text.trim().parse::<Members>()).transpose();
+        let parse = |text: String| {
+            text.trim_start_matches('\u{feff}')
+                .trim()
+                .parse::<Members>()
+        };
+        let stored = text.map(parse).transpose();
         self.stored = stored.map_err(|source| StartError::MembersFileInvalid {
             path: self.path.clone(),
             source,
@@ -131,9 +137,12 @@ impl MembersFile {
 /// whole, or is a copy. The node tells that from its log by the same rule. One stored address in its
 /// list would hide it, and the copy would dial the original.
 fn is_foreign(stored: &Addresses, given: &Addresses) -> bool {
+    let is_dialable = |address: &MemberAddress| {
+        !(address.host.parse::<IpAddr>()).is_ok_and(|ip| ip.is_unspecified())
+    };
     let mut common = stored
         .keys()
-        .filter(|id| given.contains_key(*id))
+        .filter(|id| is_dialable(&stored[*id]) && given.get(*id).is_some_and(is_dialable))
         .peekable();
     common.peek().is_some() && common.all(|id| stored[id] != given[id])
 }
@@ -179,5 +188,25 @@ mod tests {
             merged("1=a:1:2,2=b:1:2,3=c:1:2", "1=x:1:2,2=y:1:2"),
             "1=x:1:2,2=y:1:2"
         );
+        assert_eq!(
+            merged("1=0.0.0.0:1:2,2=b:1:2,3=c:1:2", "1=0.0.0.0:1:2,2=y:1:2"),
+            "1=0.0.0.0:1:2,2=y:1:2"
+        );
+    }
+
+    #[test]
+    fn a_file_may_have_a_byte_order_mark_and_windows_line_ends() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("members");
+        fs::write(&path, "\u{feff}1=a:1:2\r\n").unwrap();
+        let (draft, stored) = (PathBuf::new(), None);
+        let file = MembersFile {
+            path,
+            draft,
+            stored,
+        }
+        .load()
+        .unwrap();
+        assert_eq!(file.stored, "1=a:1:2".parse().ok());
     }
 }
