@@ -89,7 +89,9 @@ fn start_and_lead(data: &Path) -> Result<Replica, Box<dyn Error>> {
     let (now, wall) = (Instant::ZERO, WallTime(0));
     let (send, reports) = mpsc::channel();
     let directory = (data, WhenMissing::Create);
-    let (mut replica, threads) = start(Settings::new(ServerId(1)), directory, (now, wall), send)?;
+    let mut settings = Settings::new(ServerId(1));
+    settings.config.seed = [7; 32];
+    let (mut replica, threads) = start(settings, directory, (now, wall), send)?;
     let drain = |replica: &mut Replica| {
         while let Some(output) = replica.poll() {
             name_the_types_of_an_output(&output);

@@ -59,7 +59,7 @@ pub(super) async fn a_sink_that_keeps_panicking_ends_only_its_server(shell: Shel
         .report(ServerEvent::NotRecorded(String::new()));
     assert_eq!(server.next_role(), Role::Looking);
     assert!(matches!(server.failure(), ServerFailure::Panicked));
-    lock(home.path()).unwrap();
+    drop(lock(home.path()).unwrap());
 }
 
 /// Ends a leader while one of its file operations hangs.
@@ -94,7 +94,7 @@ async fn ends_in_order(
 
     drop(release);
     let outcome = server.outcome.recv_timeout(TIMEOUT).unwrap();
-    lock(&data).unwrap();
+    drop(lock(&data).unwrap());
     for port in &ports[0].0 {
         TcpListener::bind(port.address()).unwrap();
     }
@@ -117,7 +117,7 @@ fn the_handle_of_a_dead_std_server_does_not_wait_for_it_to_serve() {
     let server = crate::support::serve(settings);
     server.inspector().inspect(|_| panic!("on purpose"));
     assert_eq!(roles.iter().last(), Some(Role::Looking));
-    lock(home.path()).unwrap();
+    drop(lock(home.path()).unwrap());
     assert!(!server.wait_until_serving(std::time::Duration::MAX));
     assert_eq!(server.role(), Role::Looking);
 }
