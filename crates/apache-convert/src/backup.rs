@@ -1,6 +1,6 @@
 //! Backups: snapshots of Vivarium or Apache ZooKeeper in separate files.
 
-use super::compressed::{GZIP, decompress, decompress_within, may_begin_with};
+use super::compressed::{APACHE_MAGIC, GZIP, decompress, decompress_within, may_begin_with};
 use super::history::read_snapshot_only;
 use flate2::read::MultiGzDecoder;
 use replica::{BackupReader, StoredState};
@@ -123,4 +123,3 @@ pub fn is_vivarium_backup(mut file: impl Read) -> bool {
 pub const NO_BACKUP: &str =
     "this file is no backup: neither a snapshot of vivarium nor one of Apache ZooKeeper";
 const VIVARIUM_MAGIC: &[u8] = b"VIVSNAP";
-pub(crate) const APACHE_MAGIC: &[u8] = b"ZKSN";

@@ -7,6 +7,8 @@ use flate2::read::MultiGzDecoder;
 use std::borrow::Cow;
 use std::io::{self, BufRead, Cursor, Read};
 
+/// The beginning of a snapshot that is not compressed.
+pub(crate) const APACHE_MAGIC: &[u8] = b"ZKSN";
 pub(crate) const GZIP: [u8; 2] = [0x1f, 0x8b];
 const SNAPPY: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 /// The magic and two versions.

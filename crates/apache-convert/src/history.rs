@@ -2,8 +2,7 @@
 //! tree, and reports an inconsistent record as a [`Misfit`]. [`Order`] skips the transactions up to
 //! the snapshot's zxid, and detects gaps in those after ("behind") it.
 
-use super::backup::APACHE_MAGIC;
-use super::compressed::{decompress, may_begin_with};
+use super::compressed::{APACHE_MAGIC, decompress, may_begin_with};
 use super::directory::ApacheFiles;
 use super::{MoveError, Unusable};
 use apache_files::{LogReader, Order, logs_behind, read_snapshot};

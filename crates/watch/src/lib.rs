@@ -27,6 +27,5 @@ mod triggers;
 mod watchers;
 
 pub use kinds::{EventKind, RemoveKind, Table};
-pub use report::DataWatches;
 pub use scan::Scan;
-pub use table::WatchTable;
+pub use table::{DataWatches, WatchTable};

@@ -2,19 +2,8 @@
 
 use crate::modes::Modes;
 use crate::paths::PathId;
-use crate::table::WatchTable;
+use crate::table::{DataWatches, WatchTable};
 use alloc::vec::Vec;
-
-/// Size of the data table, for `wchs`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct DataWatches {
-    /// Watchers.
-    pub watchers: usize,
-    /// Paths.
-    pub paths: usize,
-    /// Pairs of path and watcher.
-    pub pairs: usize,
-}
 
 impl<W: Copy + Ord> WatchTable<W> {
     /// Number of watches: pairs of path and watcher in either table. A persistent watch counts

@@ -1,10 +1,7 @@
-//! Finds parents that are running out of sequence numbers.
+//! The warning about a parent that is running out of sequence numbers.
 
-use crate::Tree;
-use crate::node::{NO_NODE, ROOT};
 use crate::restriction::SEQUENCE_REMEDY;
 use alloc::boxed::Box;
-use alloc::vec::Vec;
 use core::fmt;
 
 /// Half of the sequence numbers.
@@ -41,20 +38,5 @@ impl fmt::Display for HighSequence {
             "{path:.1024} has {left} of its 2147483648 sequence numbers left, and without one, a \
              sequential create below it fails with BadArguments; {SEQUENCE_REMEDY}"
         )
-    }
-}
-
-impl Tree {
-    /// The parents that have used at least half of their sequence numbers. Visits every node.
-    #[doc(hidden)]
-    pub fn high_sequences(&self) -> Vec<HighSequence> {
-        let (mut found, mut at) = (Vec::new(), ROOT);
-        while at != NO_NODE {
-            found.extend(HighSequence::of(self.nodes[at].cversion, || {
-                self.path_of(at)
-            }));
-            at = self.next_in_preorder(at, ROOT);
-        }
-        found
     }
 }

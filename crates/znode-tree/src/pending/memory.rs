@@ -1,7 +1,7 @@
-//! Predicts [`Tree::memory_bytes`] after the pending transactions, to enforce the memory limit.
+//! Predicts [`Tree::memory_bytes`](crate::Tree::memory_bytes) after the pending transactions, to enforce the memory limit.
 
 use super::{Note, Pending};
-use crate::{AccessList, Tree};
+use crate::AccessList;
 use alloc::collections::btree_map::Entry;
 use alloc::collections::{BTreeMap, VecDeque};
 use zk_types::{SessionId, Zxid, mutant};
@@ -36,7 +36,7 @@ impl Memory {
 }
 
 impl Pending {
-    /// From now on, a request fails with `QuotaExceeded` if it increases [`Tree::memory_bytes`] and
+    /// From now on, a request fails with `QuotaExceeded` if it increases [`Tree::memory_bytes`](crate::Tree::memory_bytes) and
     /// leaves it above `bytes_max`, pending transactions included. A multi counts as a whole, and
     /// every other error takes precedence.
     pub fn limit_memory(&mut self, bytes_max: Option<u64>) {
@@ -69,14 +69,13 @@ impl Pending {
         self.closing.len()
     }
 
-    /// Whether the tree is more than `allowance` above the limit once everything pending is
+    /// Whether a tree of `bytes` is more than `allowance` above the limit once everything pending is
     /// applied.
-    pub(crate) fn exceeds_memory(&self, tree: &Tree, allowance: u64) -> bool {
+    pub(crate) fn exceeds_memory(&self, bytes: u64, allowance: u64) -> bool {
         let growth = self.memory.growth;
         mutant!("pending-growth-ignored", growth = 0);
-        let is_exceeded = |max: u64| {
-            tree.memory_bytes().saturating_add_signed(growth) > max.saturating_add(allowance)
-        };
+        let is_exceeded =
+            |max: u64| bytes.saturating_add_signed(growth) > max.saturating_add(allowance);
         self.memory.bytes_max.is_some_and(is_exceeded)
     }
 

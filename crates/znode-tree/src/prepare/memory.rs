@@ -47,7 +47,7 @@ impl Preparation<'_> {
     pub(super) fn exceeds_memory(&self) -> bool {
         let grows = self.growth > 0;
         mutant!("full-memory-refuses-all", grows = self.growth != 0);
-        grows && self.pending.exceeds_memory(self.tree, 0)
+        grows && self.pending.exceeds_memory(self.tree.memory_bytes(), 0)
     }
 
     /// Runs as a request's last check. On failure, rolls the pending changes back to the first
@@ -70,7 +70,7 @@ impl Preparation<'_> {
         let fits = |txn| {
             !self
                 .pending
-                .exceeds_memory(self.tree, self.reserve_for(txn))
+                .exceeds_memory(self.tree.memory_bytes(), self.reserve_for(txn))
         };
         self.growth <= SMALL_GROWTH_MAX && txns.iter().all(fits)
     }
