@@ -9,17 +9,21 @@ use super::Replica;
 use super::awaited::Awaited;
 use super::digests::reliable_learners;
 use super::readiness::expect_version;
+use crate::envelope::Origin;
 use crate::leader::{Effect, Submission};
 use crate::notice::Notice;
 use alloc::vec::Vec;
 use zab_core::{LearnerSummary, Role};
 use zab_node::links::Links;
-use zk_types::{Instant, Membership, ServerId, SessionId, mutant};
+use zk_proto::Request;
+use zk_types::{ErrorCode, Instant, Membership, ServerId, SessionId, mutant};
 
 /// A reconfiguration that waits for new servers to copy the data.
 #[derive(Clone)]
 pub(super) struct CopyWait {
     pub(super) members: Membership,
+    /// The members when the wait began.
+    base: Membership,
     joiners: Vec<ServerId>,
     /// Until then, a joiner need not be connected. Afterwards it is awaited only while its link
     /// lasts, and ZAB drops a learner that makes no progress.
@@ -44,6 +48,27 @@ fn session_of(submission: &Submission) -> Option<(ServerId, SessionId)> {
         | Submission::Reap { .. }
         | Submission::SwitchPasswords => None,
     }
+}
+
+/// What becomes of a waiting request once the members have changed. One with a version fails by
+/// itself, and an incremental one still applies. But a whole list without a version would undo the
+/// change:
+/// 1. An operator sends such a list with a new server, which copies for minutes.
+/// 2. Meanwhile a server is removed, or its new address is logged.
+/// 3. The list brings that server back, or its old address.
+fn after_another_change(submission: Submission) -> Option<Submission> {
+    let Submission::Request { from, request } = &submission else {
+        return None;
+    };
+    let (server, tag) = (*from, request.tag);
+    let is_blind = matches!(
+        Request::decode(request.op.code(), &request.body, request.body.len()),
+        Ok(Request::Reconfig(asked)) if asked.members.is_some() && asked.config_version == -1
+    );
+    Some(match is_blind {
+        true => Submission::Refuse(Origin { server, tag }, ErrorCode::ReconfigInProgress),
+        false => submission,
+    })
 }
 
 /// The non-members that ask this leader for the data, and do not have it yet.
@@ -83,6 +108,7 @@ impl Replica {
         });
         self.copy_waits.push(CopyWait {
             members,
+            base: self.zab.members_to_change().clone(),
             joiners,
             connect_by: Some(self.now + self.links.redial_timeout()),
             from,
@@ -139,7 +165,15 @@ impl Replica {
         };
         let wait = self.copy_waits.remove(index);
         self.submissions.prepend(wait.later);
-        self.submit(wait.request, Awaited::Copies);
+        let is_outdated = !wait.base.iter().eq(self.zab.members_to_change().iter());
+        mutant!("waiting-list-undoes-a-later-change", is_outdated = false);
+        let request = match is_outdated {
+            true => after_another_change(wait.request),
+            false => Some(wait.request),
+        };
+        if let Some(request) = request {
+            self.submit(request, Awaited::Copies);
+        }
         true
     }
 

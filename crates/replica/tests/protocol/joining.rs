@@ -203,6 +203,32 @@ pub(crate) fn only_the_callers_session_waits_for_a_slow_copy() {
 }
 
 #[test]
+pub(crate) fn a_whole_list_that_waits_for_a_copy_undoes_no_later_change() {
+    let mut ensemble = with_a_waiting_server(3, 1);
+    let leader = ensemble.leader();
+    let mut caller = connect(&mut ensemble, leader);
+    let mut other = connect(&mut ensemble, leader);
+    ensemble.set_hung(Some(3));
+    let lines = [1, 2, 3, 4].map(|id| server_line(id, "participant"));
+    let request = Request::Reconfig(Reconfig {
+        joining: None,
+        leaving: None,
+        members: Some(lines.join(",").into()),
+        config_version: -1,
+    });
+    assert!(ensemble.ask(leader, &mut caller, &request).is_empty());
+    let demoted = server_line(if leader == 0 { 2 } else { 1 }, "observer");
+    let (code, _) = reconfig(&mut ensemble, leader, &mut other, Some(&demoted), None);
+    assert_eq!(code, 0);
+    ensemble.set_hung(None);
+    advance_with(&mut ensemble, leader, &mut caller, 6);
+    let refused = ErrorCode::ReconfigInProgress as i32;
+    assert_eq!(outcomes(&mut ensemble, leader, &mut caller), [refused]);
+    let (members, _) = ensemble.replica(leader).known_members();
+    assert_eq!(members.voters().count(), 2);
+}
+
+#[test]
 fn the_caller_of_a_slow_copy_gets_each_ping_answered_before_its_next() {
     // As kazoo does, with a session timeout of four seconds.
     let interval = std::time::Duration::from_millis(1_200);

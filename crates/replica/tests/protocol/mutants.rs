@@ -237,6 +237,10 @@ const KILLERS: &[(&str, fn())] = &[
         crate::joining::one_request_turns_one_voter_into_two,
     ),
     (
+        "waiting-list-undoes-a-later-change",
+        crate::joining::a_whole_list_that_waits_for_a_copy_undoes_no_later_change,
+    ),
+    (
         "invitation-outdates-its-request",
         crate::joining::one_request_turns_one_voter_into_two,
     ),
