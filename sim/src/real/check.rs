@@ -71,14 +71,21 @@ fn run_oracles(evidence: &Evidence, finding: &mut Finding) -> Result<(), Violati
     cross_check(&timeline, &taps)?;
     let terms = terms(evidence);
     // The log and `began_ms` have whole milliseconds, so a proposal's time is known only to within
-    // one.
+    // one. The time of a commit is unknown, but not earlier.
     let lifetimes = |offset_ms: i64| {
-        Lifetimes::new(&timeline, &writes, &BTreeSet::new(), |zxid| {
+        let proposed_at = |zxid| {
             let index = timeline.find(zxid)?;
             let entry = timeline.moments[index].entry.as_ref()?;
             let since = entry.time + offset_ms - evidence.began_ms;
             Some(Micros::try_from(since).unwrap_or(0) * 1_000)
-        })
+        };
+        Lifetimes::new(
+            &timeline,
+            &writes,
+            &BTreeSet::new(),
+            proposed_at,
+            proposed_at,
+        )
     };
     lifetimes(-1)?.check_replies(&taps)?;
     sessions::check_expiry(&lifetimes(1)?, &taps, &terms, &(0..=i32::MAX))?;

@@ -182,7 +182,7 @@ impl Order {
                 is_confirmed || is_abandoned()
             }
             Deferred::Rejoined(_) => is_confirmed,
-            Deferred::Expired(_) => false,
+            Deferred::Expired(_) => mutant!("expiry-by-a-deposed-leader", false, true),
         }
     }
 
@@ -234,6 +234,10 @@ impl Order {
         }
         let applied = view.applied;
         zk_types::mutant!("refusal-without-a-zxid", applied = Zxid::ZERO);
+        mutant!(
+            "refusal-carries-the-next-zxid",
+            applied = Zxid(applied.0 + 1)
+        );
         self.answer_write(conn, tag, view, |xid, _, out| match refusal {
             Refusal::Error(code) => reply::error(out, xid, applied, *code),
             Refusal::Multi(codes) => {

@@ -361,15 +361,22 @@ fn an_abandoned_handshake_at_a_lagging_server_does_not_take_the_session_back() {
 
 /// Otherwise the client would give up its lock while the lock's znode still exists, and a new leader
 /// could keep the session alive.
+///
+/// The answer also waits until its leader is confirmed. An earlier write commits first here, which
+/// ends that wait.
 #[test]
-fn a_reconnecting_client_hears_of_its_expiry_only_after_the_commit() {
+pub(crate) fn a_reconnecting_client_hears_of_its_expiry_only_after_the_commit() {
     for asks_the_leader in [false, true] {
         let (mut ensemble, follower, client) = client_at_follower();
         let leader = ensemble.leader();
         ensemble.disconnect(follower, client.conn);
         ensemble.stop_server(3 - follower - leader);
         ensemble.advance(TIMEOUT - TICK);
+        let mut writer = connect(&mut ensemble, leader);
         ensemble.set_hung(Some(follower));
+        let write = writer.encode(&set("/", b"", -1));
+        ensemble.send(leader, writer.conn, &write);
+        ensemble.run();
         while !ensemble.replica(leader).is_closing(client.session) {
             assert!(is_live(&mut ensemble, &client));
             ensemble.advance(TICK / 4);
@@ -378,7 +385,13 @@ fn a_reconnecting_client_hears_of_its_expiry_only_after_the_commit() {
         let server = if asks_the_leader { leader } else { follower };
         let request = connect_request(client.session, &client.password);
         let (conn, answer) = ensemble.handshake(server, &request);
-        assert!(answer.is_empty() && is_live(&mut ensemble, &client));
+        assert!(answer.is_empty());
+        let before = ensemble.applied();
+        while ensemble.applied() == before {
+            ensemble.complete_hung_task();
+        }
+        assert!(is_live(&mut ensemble, &client));
+        assert_eq!(ensemble.sent(server, conn), b"");
 
         ensemble.set_hung(None);
         ensemble.run();

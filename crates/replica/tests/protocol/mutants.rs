@@ -133,6 +133,14 @@ const KILLERS: &[(&str, fn())] = &[
         ensemble::a_deposed_leader_sends_no_errors_based_on_stale_state,
     ),
     (
+        "expiry-reported-before-its-commit",
+        leases::a_reconnecting_client_hears_of_its_expiry_only_after_the_commit,
+    ),
+    (
+        "expiry-by-a-deposed-leader",
+        ensemble::a_deposed_leader_sends_no_errors_based_on_stale_state,
+    ),
+    (
         "no-time-to-move",
         leases::a_server_that_is_cut_off_just_before_a_ping_leaves_time_to_move,
     ),

@@ -484,6 +484,15 @@ impl Ensemble {
         self.hung = hung;
     }
 
+    /// Lets the hung disk complete its oldest task, and the servers react.
+    pub(crate) fn complete_hung_task(&mut self) {
+        let index = self.hung.take().expect("a disk hangs");
+        assert!(self.next_task(index).is_some(), "it has no task");
+        self.run_disk(index);
+        self.hung = Some(index);
+        self.run();
+    }
+
     /// Copies a file into the directory of a server that may be running.
     pub(crate) fn put_file(&mut self, index: usize, file: wal::File, bytes: Vec<u8>) {
         self.servers[index].disk.files.insert(file, bytes);

@@ -62,7 +62,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "a read matches the model at its reply's zxid"
             "every read, also of ACLs, many nodes, subtrees and pages";
         ReadCommitted H5 History "read committed"
-            "a reply carries a committed zxid, unless it is about authentication, an unknown opcode or an overdue ping"
+            "a reply carries a zxid that is already committed, unless it is about authentication, an unknown opcode or an overdue ping"
             "every reply";
         SyncBarrier H6 History "sync barrier"
             "a read after a sync sees every write finished before"
@@ -144,7 +144,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "resuming a session requires its password, which does not follow from its ID"
             "every resumed session; misbehaving clients change one byte, or compute Apache's password";
         SessionResumed E11 History "session resumed"
-            "a client can resume a session that is still open"
+            "a client can resume a session until its end is committed"
             "every handshake that resumes a global session";
         LastZxidReported E12 History "last zxid reported"
             "a client reports its last zxid when it reconnects"
@@ -159,7 +159,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "a short election closes no connection whose outcome can be known"
             "every held connection that is closed; the server's own report counts for snapshots and stalled disks";
         SessionError E16 History "session error"
-            "a reply says that a session has expired, closed or moved only if it has"
+            "a reply says that a session has moved only if it has, and that it has expired or closed only once that is committed"
             "every such reply";
         ExpiryGrace E17 History "expiry grace"
             "the leader of an ensemble adds a tick to every session timeout"
