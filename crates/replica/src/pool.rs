@@ -8,6 +8,7 @@
 use crate::api::ConnId;
 use crate::budget::MemoryBudget;
 use alloc::collections::BTreeMap;
+use zk_types::mutant;
 
 /// What a client retained before memory became scarce counts for this fraction of its size.
 /// Otherwise hundreds of small leaks would displace a cache that has not grown.
@@ -58,6 +59,10 @@ impl Pool {
 
     /// `restored` is the size of the watches that clients have brought from other servers.
     pub(crate) fn retains_too_much(&self, retained: usize, restored: usize) -> bool {
+        mutant!(
+            "pool-keeps-one-request-too-many",
+            retained = retained.saturating_sub(self.bytes / 24)
+        );
         retained > self.bytes / 2 + restored.min(self.bytes / 4)
     }
 

@@ -2,11 +2,13 @@
 //! is acceptable.
 
 use super::deadlines::LeaderLoss;
+use crate::memory::LONG_PATH_BYTES;
 use crate::rule::Rule;
 use crate::violation::Violation;
 use core::net::IpAddr;
 use sim_core::internal::{ConnNumber, Micros};
 use sim_model::bytes::{Bytes, Malformed};
+use sim_model::model::code;
 use sim_model::wire::{FrameKind, connect, connected, opcode};
 use sim_script::settings::Settings;
 use std::collections::VecDeque;
@@ -62,6 +64,9 @@ pub(super) struct Connection {
     pub closed_without_leader: bool,
     /// The zxid since which the server has recorded changes for persistent watches.
     pub history_start: Option<u64>,
+    /// The paths of its watches that can never fire, in bytes, and the part that it has restored.
+    pub watched_bytes: usize,
+    pub restored_bytes: usize,
     /// Whether the client has read ClickHouse Keeper's features, which allows longer frames.
     knows_keeper: bool,
     head: Vec<u8>,
@@ -106,6 +111,8 @@ pub(super) struct Request {
     /// reply.
     pub names_ensemble: bool,
     reads_keeper_features: bool,
+    /// The length of the path, if it sets a watch that can never fire; otherwise 0.
+    watch_bytes: usize,
 }
 
 #[derive(Clone, Copy)]
@@ -159,6 +166,8 @@ impl Connection {
             is_over_byte_limit: false,
             closed_without_leader: false,
             history_start: None,
+            watched_bytes: 0,
+            restored_bytes: 0,
             knows_keeper: false,
             head: Vec::new(),
         }
@@ -286,7 +295,7 @@ impl Connection {
             } else if self.partial_frame_bytes == 4 + length {
                 if self.handshake.is_none() {
                     self.read_handshake(settings, now, applied);
-                } else if self.read_request(now, length).is_err() {
+                } else if self.read_request(now, length, part).is_err() {
                     self.other_input = Some(OtherInput::InvalidLength);
                 }
                 self.head.clear();
@@ -321,9 +330,21 @@ impl Connection {
         });
     }
 
-    fn read_request(&mut self, arrived: Micros, bytes: usize) -> Result<(), Malformed> {
+    /// `tail` is the end of the frame.
+    fn read_request(
+        &mut self,
+        arrived: Micros,
+        bytes: usize,
+        tail: &[u8],
+    ) -> Result<(), Malformed> {
         let mut head = Bytes(&self.head[4..]);
         let (xid, opcode) = (head.int()?, head.int()?);
+        let watched = match opcode {
+            opcode::EXISTS if tail.ends_with(&[1]) => head.int().ok(),
+            opcode::SET_WATCHES => first_exists_watch(&mut head),
+            _ => None,
+        };
+        let watched = watched.and_then(|length| usize::try_from(length).ok());
         let reads_keeper_features = opcode == opcode::GET_DATA
             && head.word().is_ok_and(|path| path.starts_with("/keeper/"));
         let names_ensemble =
@@ -335,6 +356,9 @@ impl Connection {
             bytes,
             names_ensemble,
             reads_keeper_features,
+            watch_bytes: watched
+                .filter(|bytes| *bytes >= LONG_PATH_BYTES)
+                .unwrap_or(0),
         });
         Ok(())
     }
@@ -388,6 +412,12 @@ impl Connection {
                 }
                 let request = self.pending.remove(ping.unwrap_or(0)).ok_or(Malformed)?;
                 self.knows_keeper |= request.reads_keeper_features && error == 0;
+                if matches!(error, 0 | code::NO_NODE) {
+                    self.watched_bytes += request.watch_bytes;
+                    if request.opcode == opcode::SET_WATCHES {
+                        self.restored_bytes += request.watch_bytes;
+                    }
+                }
                 self.exchanges.push(Exchange {
                     request,
                     answered: now,
@@ -420,4 +450,10 @@ impl Connection {
         );
         rule.violated_by(self.server, &what)
     }
+}
+
+/// The length of the first path in a `setWatches`, if that belongs to an exists watch.
+fn first_exists_watch(body: &mut Bytes<'_>) -> Option<i32> {
+    let (_zxid, data, exists) = (body.long().ok()?, body.int().ok()?, body.int().ok()?);
+    body.int().ok().filter(|_| data == 0 && exists > 0)
 }

@@ -221,7 +221,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "the writes in progress stay within the request throttle, `globalOutstandingLimit` and `largeRequestMaxBytes`"
             "at the end: writes between their proposal and their reply";
         MemoryShare C8 History "memory share"
-            "watches and incomplete requests stay within the memory pool, no read fails for memory, and a client that reads its replies is disconnected only if it is a large consumer and the pool is nearly full"
+            "watches and incomplete requests are within the memory pool after every step, no read fails for memory, and a client that reads its replies is disconnected only if it is a large consumer and the pool is nearly full"
             "runs in which misbehaving clients fill the pool";
         ReadOnlyMode C9 History "read-only mode"
             "read-only mode begins after its delay, serves only clients that ask for it, and rejects writes and syncs"
