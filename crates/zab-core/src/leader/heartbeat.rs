@@ -67,7 +67,12 @@ impl Leader {
         let mut silent = cx.voters();
         silent.remove(cx.me);
         for learner in self.learners.by_link.values() {
-            if now.since(learner.heard_at) < silence {
+            let is_heard = now.since(learner.heard_at) < silence;
+            mutant!(
+                "waiting-learner-hides-isolation",
+                is_heard = is_heard || !learner.knows_epoch()
+            );
+            if is_heard {
                 silent.remove(learner.server);
             }
         }

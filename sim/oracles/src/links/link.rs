@@ -70,6 +70,8 @@ pub(super) struct Link {
     /// Whether FOLLOWERINFO may have had to wait for a callback. The learner's silence then begins
     /// with the reply.
     pub(super) may_be_held: bool,
+    /// When the server began to treat the peer as its learner, after any callback.
+    pub(super) admitted_at: Option<Micros>,
     /// The last record that the learner has, or was sent.
     pub(super) sent: u64,
     pub(super) acked: u64,

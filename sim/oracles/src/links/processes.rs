@@ -8,7 +8,7 @@ use sim_model::peer_frames::{PeerMessage, Reader};
 use sim_script::members::id;
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) const CALLBACK_MAX: Micros = 4 * SECOND;
+const CALLBACK_MAX: Micros = 4 * SECOND;
 
 #[derive(Clone, Default)]
 pub(super) struct Processes {
