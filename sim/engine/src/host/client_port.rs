@@ -28,8 +28,14 @@ impl Process for Host {
     }
 
     fn has_empty_queues(&self) -> bool {
-        let is_for_client = |(_, answer): &_| matches!(answer, Waiting::ClientKerberos(..));
-        self.is_active() && self.queues() == (0, 0) && !self.tokens.iter().any(is_for_client)
+        self.is_active() && self.queues() == (0, 0)
+    }
+
+    fn awaits_kerberos(&self, conn: ConnNumber) -> bool {
+        let mut answers = self.tokens.iter().map(|(_, it)| it).chain(&self.inbox);
+        answers.any(
+            |it| matches!(it, Waiting::ClientKerberos(id, _) if self.conns.get(id) == Some(&conn)),
+        )
     }
 
     fn has_due_timer(&self, now: Micros) -> bool {

@@ -201,7 +201,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
     Connections {
         NoHang C1 Liveness "no hang"
             "once a server, its leader and a quorum are idle, it has answered every request and handshake, or closed the connection"
-            "every idle moment; a read-only server has one tick";
+            "every idle moment, except for a connection whose token is with the Kerberos library; a read-only server has one tick";
         CloseCause C2 History "close cause"
             "a server closes a connection only for a documented reason, and not before its wait is over"
             "every close";
