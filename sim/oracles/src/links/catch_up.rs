@@ -9,7 +9,7 @@ use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_model::peer_frames::RECORD_OVERHEAD_BYTES;
 use sim_script::names::{server_name, zxid_name};
-use zab_core::{Phase, Summary};
+use zab_core::{Phase, Role, Summary};
 use zk_types::Zxid;
 
 /// A full window is trimmed by this part of its limit.
@@ -67,6 +67,34 @@ impl Links {
                     server_name(*learner),
                     zxid_name(common.0),
                     zxid_name(zab.window_start.0)
+                )
+            })?;
+        }
+        Ok(())
+    }
+
+    /// A leader begins to synchronise a learner at once, unless that needs a snapshot.
+    pub(crate) fn check_plans(
+        &self,
+        zab: &Summary,
+        ledger: &Ledger,
+        outgrown: Servers,
+    ) -> Result<(), Violation> {
+        let leads = matches!(zab.role, Role::LeadingPrepare { .. } | Role::Leading { .. });
+        if !leads || zab.phase == Phase::Discovery || !self.step.is_complete {
+            return Ok(());
+        }
+        for link in self
+            .learners()
+            .filter(|it| it.stage == Stage::AwaitsPlan && it.is_open())
+        {
+            let common = last_committed_of(&link.epoch_ends, ledger).min(zab.committed);
+            let may_wait = common < zab.window_start || outgrown & bit(link.peer) != 0;
+            self.require(Rule::PromptJoin, may_wait, || {
+                format!(
+                    "owes {} its records after {}",
+                    link.name(),
+                    zxid_name(common.0)
                 )
             })?;
         }

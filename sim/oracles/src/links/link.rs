@@ -39,6 +39,8 @@ pub(super) struct Link {
     pub(super) peer: usize,
     /// Whether the peer is the learner.
     pub(super) is_learner: bool,
+    /// Whether this server has dialled the link in order to learn, and not to check an address.
+    pub(super) is_for_learning: bool,
     pub(super) closed_by: Option<ClosedBy>,
     reader: Reader,
     /// Why the first illegal message among the last bytes is so, if the link shows that.
@@ -65,6 +67,8 @@ pub(super) struct Link {
     /// The server's commit point before the learner last reported its position.
     pub(super) committed_before_plan: u64,
     pub(super) has_epoch: bool,
+    /// Whether its ACKEPOCH may be counted.
+    pub(super) has_promised: bool,
     /// Whether the learner had a vote when it was sent its first record.
     pub(super) began_as_voter: bool,
     /// Whether FOLLOWERINFO may have had to wait for a callback. The learner's silence then begins
@@ -189,7 +193,13 @@ impl Link {
                     self.read_at = now;
                 }
             }
-            PeerMessage::AckEpoch { ref segments, .. } => self.await_plan(segments, now),
+            PeerMessage::AckEpoch {
+                ref segments,
+                counted,
+            } => {
+                self.has_promised = counted;
+                self.await_plan(segments, now);
+            }
             PeerMessage::SnapDone { last } => self.await_plan(&[last], now),
             PeerMessage::Trunc { to } => self.sent = to,
             PeerMessage::Snap { .. } => self.stage = Stage::Transfer,
