@@ -168,9 +168,14 @@ impl Election {
             Recipients::All
         } else if is_better(&vote, &mine) {
             self.set_vote(vote);
+            mutant!("better-vote-not-passed-on", {
+                self.tally.insert(from, vote);
+                return Recipients::None;
+            });
             Recipients::All
         } else if vote != mine {
             // The sender may have dropped this server's vote while it was still following.
+            mutant!("worse-vote-not-answered", return Recipients::None);
             Recipients::One(from)
         } else {
             Recipients::None

@@ -21,6 +21,7 @@ pub enum PeerMessage {
     Handshake {
         version: u16,
         sender: u64,
+        recipient: u64,
         incarnation: u64,
         is_callback: bool,
         has_moved: bool,
@@ -186,12 +187,15 @@ fn handshake(bytes: &mut Bytes<'_>) -> Result<PeerMessage, Malformed> {
     let version = u16::from_be_bytes([bytes.byte()?, bytes.byte()?]);
     bytes.take(2)?;
     let sender = bytes.long()?.cast_unsigned();
-    bytes.take(29)?;
+    bytes.take(8)?;
+    let recipient = bytes.long()?.cast_unsigned();
+    bytes.take(13)?;
     let former_address = u16::from_be_bytes([bytes.byte()?, bytes.byte()?]);
     bytes.take(former_address.into())?;
     Ok(PeerMessage::Handshake {
         version,
         sender,
+        recipient,
         incarnation: bytes.number()?,
         is_callback: bytes.byte()? == 1,
         has_moved: bytes.byte()? == 1,
