@@ -98,7 +98,9 @@ impl Leader {
     ) -> (Self, Next) {
         cx.begin_role();
         cx.report_role(Role::LeadingPrepare { epoch: None });
-        cx.set_timer(Timer::Prepare, now + cx.discovery_timeout());
+        let timeout = cx.discovery_timeout();
+        mutant!("impatient-candidate", timeout = timeout / 4);
+        cx.set_timer(Timer::Prepare, now + timeout);
         cx.set_timer(Timer::Pulse, now + cx.settings.tick / 2);
         let mut leader = Leader {
             vote,
@@ -383,6 +385,10 @@ impl Leader {
             cx.electorate().is_quorum(self.supporters)
         };
         mutant!("leads-without-a-quorum", is_supported = true);
+        mutant!(
+            "candidate-waits-without-supporters",
+            is_supported = is_supported || self.phase() != Phase::Broadcast
+        );
         if is_supported {
             Next::Stay
         } else {
