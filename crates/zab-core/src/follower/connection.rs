@@ -43,7 +43,12 @@ impl Follower {
 
     pub(super) fn dial(&mut self, cx: &mut Context, now: Instant) {
         if !cx.timers.is_set(Timer::Connect) {
-            cx.set_timer(Timer::Connect, now + cx.dial_timeout());
+            let timeout = cx.dial_timeout();
+            mutant!(
+                "dial-waits-for-the-init-limit",
+                timeout = cx.ticks(cx.settings.init_limit)
+            );
+            cx.set_timer(Timer::Connect, now + timeout);
         }
         cx.setbacks.on(Event::Dialled(now));
         self.link = cx.next_link();

@@ -6,9 +6,12 @@ use super::{Link, Links};
 use crate::quorum_model::QuorumModel;
 use crate::rule::Rule;
 use crate::violation::Violation;
-use sim_core::internal::Micros;
+use sim_core::internal::{Micros, SECOND};
 use zab_core::{Phase, Role, Summary};
-use zk_types::Zxid;
+use zk_types::{Standing, Zxid};
+
+/// The longest pause before a leader is dialled again, with its jitter.
+const DIAL_PAUSE_MAX: Micros = SECOND * 5 / 4;
 
 /// A time in which no record became durable on a leader's disk, although some were waiting.
 #[derive(Clone, Copy)]
@@ -35,6 +38,9 @@ impl Links {
                 self.check_silent_learner(link)?;
             }
         }
+        if zab.standing == Standing::Member {
+            self.check_first_contact()?;
+        }
         let mut init = self.limits.init_timeout;
         if self.has_failed_term {
             init = init.max(3 * self.limits.sync_timeout);
@@ -59,6 +65,45 @@ impl Links {
         self.check_wait(Rule::EpochTimeout, since, limit, || {
             "a quorum to join its epoch".to_owned()
         })
+    }
+
+    /// Until there is an epoch, members have short timeouts, because an election costs less than
+    /// waiting for a dead server. They grow only with failed attempts.
+    fn check_first_contact(&self) -> Result<(), Violation> {
+        let init = self.limits.init_timeout;
+        let dial_timeout = self.limits.tick.max(SECOND).min(init);
+        let timeout = |dials: Micros| match self.has_failed_term {
+            true => init,
+            false => init.min(dials * dial_timeout),
+        };
+        match self.role {
+            Role::LeadingPrepare { epoch: None } => {
+                self.check_wait(Rule::EpochTimeout, self.role_since, timeout(2), || {
+                    "a quorum to connect".to_owned()
+                })
+            }
+            Role::FollowingPrepare { leader } => {
+                let links = self
+                    .links
+                    .iter()
+                    .filter(|it| it.is_for_learning && it.is_open());
+                let (since, limit) = match links.max_by_key(|it| it.has_epoch) {
+                    Some(link) if link.has_epoch => return Ok(()),
+                    Some(link) => (link.stage_since.max(self.role_since), timeout(3)),
+                    None if self.has_failed_term => {
+                        (self.role_since, DIAL_PAUSE_MAX + dial_timeout)
+                    }
+                    None => (self.role_since, dial_timeout),
+                };
+                self.check_wait(Rule::SilentLeader, since, limit, || {
+                    format!("s{leader} to answer")
+                })
+            }
+            Role::Looking
+            | Role::LeadingPrepare { .. }
+            | Role::Leading { .. }
+            | Role::Following { .. } => Ok(()),
+        }
     }
 
     fn check_silent_leader(&self, link: &Link) -> Result<(), Violation> {
