@@ -71,6 +71,7 @@ impl Session {
 
     /// How long a server may be silent.
     pub(crate) fn read_timeout(&self) -> Duration {
+        zk_types::mutant!("client-times-out-late", return self.timeout * 3 / 4);
         self.timeout * 2 / 3
     }
 

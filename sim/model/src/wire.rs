@@ -99,6 +99,8 @@ pub struct Tap {
     /// How many early replies were paired with a ping. Each may have been for a later ping, even
     /// if it seemed to arrive in turn.
     early_replies_taken: usize,
+    /// The index in `frames` of the last sync with which the library renewed its session lease.
+    renewal: Option<usize>,
     up: Stream,
     down: Stream,
 }
@@ -197,6 +199,14 @@ impl Tap {
         read
     }
 
+    /// The library has sent the last request on its own timer, so a sync is not the application's.
+    pub fn on_timer_request(&mut self) {
+        let last = self.frames.last().and_then(|frame| frame.what.request());
+        if matches!(last, Some((_, Request::Sync))) {
+            self.renewal = Some(self.frames.len() - 1);
+        }
+    }
+
     /// Records bytes that the client received.
     pub fn down(&mut self, (order, time): (u64, Micros), bytes: &[u8]) -> Result<(), Malformed> {
         let mut stream = std::mem::take(&mut self.down);
@@ -265,9 +275,10 @@ impl Tap {
                 // The request may be missing, because a tap that only feeds a trace discards its
                 // frames.
                 let sent = self.in_flight.pop_front();
+                let is_renewal = sent == self.renewal;
                 let sent = sent.and_then(|at| self.frames.get(at));
                 if let Some((_, request)) = sent.and_then(|frame| frame.what.request()) {
-                    if request.is_from_application() {
+                    if request.is_from_application() && !is_renewal {
                         self.unclaimed.push_back(*zxid);
                     }
                     if *error == 0 {

@@ -75,7 +75,9 @@ impl Client {
     /// When the attempt fails whose dial or handshake began at `since`.
     pub(super) fn attempt_ends_at(&self, since: Instant) -> Instant {
         let mut end = since + self.full_limit();
-        if !self.addresses.have_timed_out() {
+        let may_be_slow = self.addresses.have_timed_out();
+        zk_types::mutant!("attempts-are-never-lengthened", may_be_slow = false);
+        if !may_be_slow {
             // One silent address must leave time to reach another before the session expires.
             end = end.min(self.dialled_at.max(since) + self.attempt_limit(STEP));
         }
@@ -109,6 +111,10 @@ impl Client {
     /// When the client ends, unless it has reconnected.
     pub(super) fn give_up_at(&self) -> Option<Instant> {
         let unreachable = self.unanswered_for(GIVE_UP);
+        zk_types::mutant!(
+            "client-gives-up-early",
+            unreachable = self.unanswered_for(LAST_EFFORT)
+        );
         match self.closing {
             Closing::No => unreachable,
             Closing::Until(until) => Some(unreachable.map_or(until, |at| at.min(until))),

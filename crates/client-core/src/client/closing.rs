@@ -30,6 +30,7 @@ impl Client {
     /// Sends or queues `closeSession`, or ends the client if that is not worth a reconnect.
     pub(super) fn close_session(&mut self, now: Instant) {
         let frees_nodes = self.session.may_own_nodes && self.session.known_to == KnownTo::Quorum;
+        zk_types::mutant!("close-needs-a-connection", frees_nodes = false);
         if !frees_nodes && !matches!(self.phase, Phase::Up { .. }) {
             self.finish(End::Closed);
         } else if !self.pending.will_close() {

@@ -222,6 +222,12 @@ impl Clients {
     /// Removes a closed connection. Its session stays open.
     pub(crate) fn on_closed(&mut self, conn: ConnId) {
         if let Some(connection) = self.connections.remove(conn) {
+            zk_types::mutant!(
+                "local-session-waits-for-its-client",
+                if let Some(session) = connection.session().filter(|it| self.is_local(*it)) {
+                    self.locals.open(session, i32::MAX, self.next_touch_report);
+                }
+            );
             self.count_buffered(connection.buffered, 0);
             self.identity_memory -= connection.identity_memory();
             self.intake.release(conn);
@@ -316,6 +322,12 @@ impl Clients {
         self.effects.extend(notice);
         for session in expired {
             self.counts.sessions_expired += 1;
+            zk_types::mutant!(
+                "expired-reader-stays-connected",
+                if self.mode() == Mode::ReadOnly {
+                    continue;
+                }
+            );
             if let Some(conn) = self.connections.of_session(session) {
                 self.effects.push_back(Effect::Close(conn));
             }

@@ -119,6 +119,7 @@ impl Order {
     /// Closes an ended session's connection, unless it is held and has yet to receive its
     /// `closeSession` reply.
     pub(crate) fn on_session_closed(&mut self, conn: ConnId) {
+        mutant!("ended-session-keeps-its-connection", return);
         let held = self.pipelines.get(conn).and_then(|pipeline| pipeline.held);
         if !held.is_some_and(|held| held.is_finished) {
             self.close(conn);
@@ -128,6 +129,7 @@ impl Order {
     /// Closes a connection whose session moved to another server, unless a later move to this
     /// server is still to be applied.
     pub(crate) fn on_session_moved(&mut self, conn: ConnId) {
+        mutant!("move-leaves-the-old-connection", return);
         let pipeline = self.pipelines.get(conn);
         if pipeline.is_some_and(|pipeline| pipeline.own_writes == OwnWrites::Applied) {
             self.close(conn);

@@ -23,7 +23,7 @@ use sim_core::internal::{
 };
 use sim_model::wire::{FrameKind, Tap};
 use sim_oracles::availability::Incident;
-use sim_oracles::clients::Watches;
+use sim_oracles::clients::{LeaseBounds, Timers, Watches};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
@@ -56,6 +56,10 @@ pub(crate) struct SimClient {
     node: usize,
     tick: Micros,
     machine: Client,
+    timers: Timers,
+    lease: LeaseBounds,
+    /// Whether the machine was last told to renew its session lease.
+    renews_lease: bool,
     /// The credentials that a script has added.
     logins: Vec<Auth>,
     /// The number of earlier sessions.
@@ -109,12 +113,15 @@ pub(crate) struct SimClient {
 impl SimClient {
     pub(crate) fn new(seed: u64, noise: &Noise, index: usize, settings: &Settings) -> Self {
         let entity = u64::try_from(index).expect("few clients");
-        let machine = machine(noise, index, 0, settings);
+        let (machine, timers) = machine(noise, index, 0, settings);
         SimClient {
             index,
             node: settings.servers + index,
             tick: settings.tick,
             machine,
+            timers,
+            lease: LeaseBounds::default(),
+            renews_lease: false,
             logins: Vec::new(),
             generation: 0,
             conn: None,
@@ -158,6 +165,12 @@ impl SimClient {
     /// The time before which the session cannot expire.
     pub(crate) fn certain_until(&self) -> Option<Instant> {
         self.machine.certain_until()
+    }
+
+    /// The last zxid that it has seen, unless it has yet to restore its watches.
+    pub(crate) fn has_all_events_through(&self) -> Option<zk_types::Zxid> {
+        let is_served = self.machine.state() == client_core::ConnectionState::Connected;
+        (is_served && !self.machine.is_restoring_watches()).then(|| self.machine.last_zxid_seen())
     }
 
     pub(crate) fn conn(&self) -> Option<ConnNumber> {
@@ -478,6 +491,11 @@ impl SimClient {
     ) -> Result<(), Violation> {
         let now = Instant::from_micros(cx.queue.now());
         let is_timeout = matches!(input, Input::Timeout);
+        self.observe(&input, taps, cx.queue.now());
+        // The ensemble must become idle after the faults, and some leases should lapse before.
+        self.renews_lease =
+            cx.settings.renews_leases && self.mode == ClientMode::Work && self.index % 3 != 2;
+        self.machine.renew_lease(self.renews_lease);
         let machine = &mut self.machine;
         Rule::NoClientPanic.checked();
         panics::catch(|| machine.handle(now, input)).map_err(|panic| {
@@ -486,6 +504,22 @@ impl SimClient {
         })?;
         self.apply_outputs(is_timeout, taps, cx)?;
         self.follow_members(taps, cx)
+    }
+
+    /// Shows the oracles an input before the machine gets it.
+    fn observe(&mut self, input: &Input<'_>, taps: &[Tap], now: Micros) {
+        match (input, self.tap) {
+            (Input::Connected, _) => {
+                self.timers.on_connected(now);
+                self.lease.on_connected();
+            }
+            (Input::Bytes(_), Some(tap)) => {
+                self.timers.on_bytes(&taps[tap], now);
+                self.lease.on_bytes(&taps[tap]);
+            }
+            (Input::Close, _) => self.timers.on_close(now),
+            _ => {}
+        }
     }
 
     fn disconnected(&mut self) {
@@ -534,7 +568,8 @@ impl SimClient {
         self.is_established = false;
         self.generation += 1;
         self.leaked_watch_bytes = 0;
-        self.machine = machine(cx.noise, self.index, self.generation, cx.settings);
+        (self.machine, self.timers) = machine(cx.noise, self.index, self.generation, cx.settings);
+        self.lease = LeaseBounds::default();
         self.roster = roaming::whole_roster(cx.settings);
         self.members_read = None;
         self.has_roamed = false;

@@ -8,6 +8,7 @@ mod mirror;
 mod revocation;
 mod single_request;
 mod usage;
+mod waiting;
 
 use self::last_item::LastItem;
 pub(crate) use self::mirror::TREE;
@@ -89,6 +90,8 @@ pub(crate) enum Outcome {
     MissedLockLoss,
     /// The cache shows this path with this `mzxid`, although it has already shown a later one.
     CacheWentBack(String, Zxid),
+    /// A recipe waits, although it has neither a request nor a watch.
+    WaitsForNothing,
 }
 
 /// What a client thinks it holds, while its session cannot have expired.
@@ -122,6 +125,10 @@ pub(crate) struct RecipeClient {
     machines: [Option<Machine>; 3],
     pending: BTreeMap<Ticket, (Slot, Ask)>,
     outgoing: VecDeque<(Slot, Ask, ClientRequest)>,
+    /// The requests that will still bring a reply or an event, and whether each sets a watch.
+    awaited: BTreeMap<Ticket, bool>,
+    /// Whether a recipe that owns ephemeral znodes has ended since the last check.
+    pub(crate) has_released: bool,
     /// The number of machines so far, which is part of the machines' names.
     started: u64,
     /// Unclaimed items that the previous consumer saw, which the next one tries first.
@@ -156,6 +163,8 @@ impl RecipeClient {
             machines: [None, None, None],
             pending: BTreeMap::new(),
             outgoing: VecDeque::new(),
+            awaited: BTreeMap::new(),
+            has_released: false,
             started: 0,
             free: VecDeque::new(),
             acknowledging: None,
@@ -175,10 +184,14 @@ impl RecipeClient {
     pub(crate) fn next_request(&mut self, ticket: Ticket) -> Option<ClientRequest> {
         let (slot, ask, request) = self.outgoing.pop_front()?;
         self.pending.insert(ticket, (slot, ask));
+        self.awaited.insert(ticket, waiting::sets_watch(&request));
         Some(request)
     }
 
     pub(crate) fn on_reply(&mut self, ticket: Ticket, result: &Result<Response, ClientError>) {
+        if result.is_err() || self.awaited.get(&ticket) == Some(&false) {
+            self.awaited.remove(&ticket);
+        }
         let result = result.clone();
         self.deliver(ticket, |ask| Input::Answer { ask, result });
     }
@@ -203,6 +216,7 @@ impl RecipeClient {
     }
 
     pub(crate) fn on_watch_end(&mut self, ticket: Ticket) {
+        self.awaited.remove(&ticket);
         self.deliver(ticket, |ask| Input::WatchEnded { ask });
     }
 
@@ -331,6 +345,14 @@ impl RecipeClient {
     }
 
     fn record_outcome(&mut self, machine: Machine) {
+        self.has_released |= matches!(
+            machine,
+            Machine::Contender(..)
+                | Machine::Lease(_)
+                | Machine::Presence(_)
+                | Machine::BarrierOwner(..)
+                | Machine::Participant(_)
+        );
         match machine {
             Machine::Producer(producer, data) if matches!(producer.outcome(), Some(Ok(_))) => {
                 self.outcomes.push(Outcome::Put(data));

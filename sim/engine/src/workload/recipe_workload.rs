@@ -6,8 +6,11 @@
 //! `certain_until`, in which its session cannot expire. `Rule::checked` and `Rule::excused` only
 //! count how often a rule was applied or skipped.
 
+mod caches;
 mod outcome;
+mod znodes;
 
+use self::caches::TreeHistory;
 use crate::ensemble::Ensemble;
 use crate::environment::Phase;
 use crate::host::Host;
@@ -52,6 +55,7 @@ pub(crate) struct RecipeWorkload {
     ended_sessions_at_reset: u64,
     /// How many committed records were searched for expiries.
     records_seen: usize,
+    tree_history: TreeHistory,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -155,6 +159,8 @@ impl Workload {
                 holdings.push((index, holding));
             }
         }
+        self.check_releases(ensemble)?;
+        self.check_tokens(&holdings, ensemble)?;
         match kind {
             RecipeKind::Lock(_) | RecipeKind::Revocation | RecipeKind::ReadWrite => {
                 // A holder cannot know at once that its node was deleted.
@@ -178,7 +184,8 @@ impl Workload {
                 Ok(())
             }
             RecipeKind::DoubleBarrier => self.check_double_barrier(&holdings, ensemble),
-            RecipeKind::Group | RecipeKind::Mirror(_) | RecipeKind::Counter(_) => Ok(()),
+            RecipeKind::Mirror(depth) => self.check_caches(depth, ensemble),
+            RecipeKind::Group | RecipeKind::Counter(_) => Ok(()),
         }
     }
 
@@ -376,6 +383,10 @@ impl RecipeWorkload {
                     Rule::LossNoticed,
                     format!("{who} holds a lock that another client has"),
                 );
+            }
+            Outcome::WaitsForNothing => {
+                let seen = format!("the recipe of {who} waits without a request or a watch");
+                return violation(Rule::NoLostWakeUp, seen);
             }
             Outcome::WasRevoked(node) => {
                 Rule::Revocation.checked();

@@ -1,6 +1,6 @@
 //! Generates the tables of `sim/oracles.md`. The text around them is edited in the page itself.
 
-use super::Rule;
+use super::{Rule, promises};
 use std::{env, fs};
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../oracles.md");
@@ -25,6 +25,8 @@ fn with_current_tables(page: &str) -> String {
                     .filter(|rule| rule.family().name() == section)
                     .map(row),
             );
+        } else if line == promises::HEADER {
+            lines.push(promises::table());
         } else if !line.starts_with('|') {
             lines.push(line.to_owned());
         }

@@ -32,6 +32,10 @@ pub(super) struct Connection {
     pub may_be_rejected: bool,
     /// Whether it was accepted while the server followed an Apache ensemble.
     pub is_migrating: bool,
+    /// Whether it has since been taken over by the new ensemble, whose lease then covers it.
+    pub has_migrated: bool,
+    /// Whether its session is known to have been global.
+    pub was_global: bool,
     pub handshake: Option<Handshake>,
     /// The reply to the handshake; session 0 is a rejection.
     pub grant: Option<Grant>,
@@ -147,6 +151,8 @@ impl Connection {
             admitted: None,
             may_be_rejected: false,
             is_migrating: false,
+            has_migrated: false,
+            was_global: false,
             handshake: None,
             grant: None,
             pending: VecDeque::new(),
@@ -170,6 +176,14 @@ impl Connection {
             restored_bytes: 0,
             knows_keeper: false,
             head: Vec::new(),
+        }
+    }
+
+    /// Its server has a leader of the new ensemble. Apache granted no lease for the earlier output.
+    pub(super) fn on_cutover(&mut self) {
+        if self.is_migrating && !std::mem::replace(&mut self.has_migrated, true) {
+            self.sends.clear();
+            self.late_sends.clear();
         }
     }
 

@@ -74,6 +74,7 @@ impl Default for Settings {
             faults: Vec::new(),
             targets: Vec::new(),
             session_targets: Vec::new(),
+            renews_leases: false,
             watch_batch: None,
             strikes_edges: false,
             kerberos_delay: 0,

@@ -4,11 +4,18 @@ use client_core::{Auth, Client, ClientConfig, ReadOnlyServers, Unreachable};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use sim_core::internal::{Domain, Noise};
+use sim_oracles::clients::Timers;
 use sim_script::policy::SASL_USERS;
 use sim_script::settings::{MemberLists, ReadOnly, Settings};
 use std::time::Duration;
 
-pub(super) fn machine(noise: &Noise, index: usize, generation: u64, settings: &Settings) -> Client {
+/// The machine, and the oracle of its timers.
+pub(super) fn machine(
+    noise: &Noise,
+    index: usize,
+    generation: u64,
+    settings: &Settings,
+) -> (Client, Timers) {
     let entity = u64::try_from(index).expect("few clients");
     let key = (entity, generation);
     let (low, high) = settings.session_timeout;
@@ -41,13 +48,14 @@ pub(super) fn machine(noise: &Noise, index: usize, generation: u64, settings: &S
     };
     let benign = generation << 8 | entity;
     let rng = ChaCha8Rng::from_seed(noise.key(Domain::Client, key, benign));
+    let timers = Timers::new(index, &config);
     let mut client = Client::new(config, rng);
     if let Some(paths) = settings.watch_batch {
         client = client.with_watch_batches_of(paths);
     }
     match settings.member_lists {
-        MemberLists::Ignored => client,
-        MemberLists::Followed => client.following_members(),
+        MemberLists::Ignored => (client, timers),
+        MemberLists::Followed => (client.following_members(), timers),
     }
 }
 

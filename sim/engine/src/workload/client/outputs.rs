@@ -45,6 +45,7 @@ impl SimClient {
                         self.entity(),
                         &u64::try_from(server).expect("few servers").to_be_bytes(),
                     );
+                    self.timers.on_dial(server, now)?;
                     self.conn = Some(cx.net.dial(self.node, server, Port::Client));
                     self.dialled = server;
                     self.is_connected = false;
@@ -57,6 +58,9 @@ impl SimClient {
                     if taps[tap].up(when, &bytes).is_err() {
                         let seen = format!("{} sends a malformed frame", self.name());
                         return Err(Rule::ClientFrames.violated(seen).client(self.index));
+                    }
+                    if is_timeout {
+                        taps[tap].on_timer_request();
                     }
                     let conn = self
                         .conn
@@ -167,6 +171,9 @@ impl SimClient {
                             recipe.on_watch_event(*ticket, &event);
                         }
                     }
+                    if !is_node_event {
+                        self.watches.on_session_event(&watchers)?;
+                    }
                     if let Some(since) = event.zxid.filter(|_| !is_node_event) {
                         let tap = self.tap.expect("a gap follows a reply on this connection");
                         self.watches.on_gap(since, &taps[tap])?;
@@ -181,16 +188,21 @@ impl SimClient {
                     }
                 }
                 Output::WatchEnded { ticket } => {
-                    self.watches.ended(ticket);
+                    self.watches.on_end(ticket)?;
                     if let Some(recipe) = &mut self.recipe {
                         recipe.on_watch_end(ticket);
                     }
                 }
-                Output::State(state) => self.on_state_change(state, is_timeout, cx)?,
+                Output::State(state) => {
+                    let session = self.session().0;
+                    self.on_state_change(state, is_timeout, cx)?;
+                    self.timers.on_state(state, session, taps, now)?;
+                }
                 Output::ConnectionLost { server, loss } => {
                     if let Some(tap) = tap_before {
                         check_loss(&taps[tap], loss, now)?;
                     }
+                    self.timers.on_loss(server, loss, now)?;
                     let has_pinged = tap_before.is_none_or(|tap| taps[tap].has_unanswered_ping());
                     // A slow reader learns of a close long after its cause.
                     let conn = taps
@@ -212,7 +224,20 @@ impl SimClient {
                 }
             }
         }
+        self.watches.check_ends()?;
         self.set_timer(cx);
+        let deadline = self.machine.next_deadline().map(|at| at.as_micros());
+        self.timers.check(deadline, is_timeout, now)?;
+        let until = self.certain_until().map(|at| at.as_micros());
+        self.lease
+            .check(self.index, until, self.timers.is_ending())?;
+        if let Some(tap) = self.open_tap()
+            && self.renews_lease
+            && !self.timers.is_ending()
+        {
+            self.lease
+                .check_renewal(self.index, &taps[tap], until, deadline)?;
+        }
         self.open_tap()
             .map_or(Ok(()), |tap| self.check_next_ping(&taps[tap]))
     }
@@ -236,12 +261,13 @@ impl SimClient {
         is_own(&event.path)
     }
 
-    /// Servers rely on three pings per timeout when they decide how long to hold a connection.
+    /// Servers rely on three pings per timeout when they decide how long to hold a connection. A
+    /// client that is still logging in sends none.
     fn check_next_ping(&self, tap: &Tap) -> Result<(), Violation> {
         let Some(FrameKind::Connected { timeout_ms, .. }) = tap
             .frames
             .get(1)
-            .filter(|_| tap.is_idle())
+            .filter(|_| self.machine.state() != ConnectionState::Connecting)
             .map(|frame| &frame.what)
         else {
             return Ok(());
@@ -339,6 +365,7 @@ impl SimClient {
             ConnectionState::Connecting | ConnectionState::ConnectedReadOnly => {}
             ConnectionState::Over(end) => {
                 self.has_session_ended = true;
+                self.watches.expect_all_to_end();
                 if let Some(recipe) = &mut self.recipe {
                     recipe.on_session_end();
                 }

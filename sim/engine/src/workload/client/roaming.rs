@@ -100,6 +100,7 @@ impl SimClient {
         let names: Vec<String> = self.roster.servers().map(server_name).collect();
         let text = format!("is given the servers {}", names.join(" "));
         cx.notes.add_as(Kind::Session, now, self.name(), text);
+        self.timers.on_servers(self.roster.servers());
         let roster = &self.roster;
         let machine = &mut self.machine;
         panics::catch(|| machine.use_servers(Instant::from_micros(now), roster)).map_err(

@@ -113,6 +113,7 @@ impl RecipeClient {
         for slot in 0..self.machines.len() {
             self.collect_requests(slot);
         }
+        self.check_waits();
     }
 
     /// What the client waits for after everything has healed, apart from items and members.

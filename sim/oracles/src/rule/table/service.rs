@@ -39,11 +39,23 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "a client returns the server's answer to its caller"
             "every completion";
         LossCause G30 History "loss cause"
-            "a client reports a lost connection only after a close, a change of its servers, or silence for two thirds of its timeout"
-            "every `ConnectionLoss`, and every established connection that a client drops";
+            "a client reports a lost connection after a close, a change of its servers, or silence for two thirds of its timeout, and at no other time"
+            "every `ConnectionLoss`, every established connection that a client drops, and its timer after every step";
         ClientPing G31 History "client ping"
-            "an idle client pings within a third of its session timeout"
-            "every step of a connected client without pending requests";
+            "a client pings within a third of its session timeout after its last request, even if that has no reply"
+            "every step of a connected client";
+        AttemptTimes G32 History "attempt times"
+            "a client tries each server in turn, gives each dial and handshake exactly its documented time, and pauses for no longer than its back-off"
+            "every attempt, and the timer after every step without a connection";
+        ClientEnd G33 History "client end"
+            "a client reports an expiry exactly after a refusal or, unless it keeps trying, 5T/3 without an answer; if it may own ephemeral znodes, it tries to close its session for T"
+            "every end of a client, and the timer after every step without a connection";
+        LeaseLength G34 History "lease length"
+            "only a new session, a write or a sync extends a client's session lease: to 2T/3 after it was sent, and to 11T/12 after the last request that the leader must know of; a close ends it"
+            "every step of a client: at most that long and, while replies take at most T/12, at most T/24 shorter";
+        LeaseRenewed G35 History "lease renewed"
+            "a client that relies on its session lease sends a sync when T/2 of it is left, or T/24 after the last reply"
+            "every step of such a client without pending requests";
     }
     Histories {
         IndependentSearch H0 History "independent search"
@@ -117,11 +129,14 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
         PersistentDelivery W12 History "persistent delivery"
             "a client passes each change to a persistent watch once and in order, or reports a gap that its server has reported"
             "every gap; every event without a zxid; at the end: every persistent watch, across its connections";
+        WatchEnd W13 History "watch end"
+            "a client ends a watch exactly when it has fired for the one time, is removed, or loses its session; until then, a persistent watch is told of every gap and change of the connection"
+            "every step of a client";
     }
     Sessions {
         NoEarlyExpiry E3 History "no early expiry"
             "no session expires early"
-            "every expiry, against the confirmed requests to any server, under any leader";
+            "every expiry, against the confirmed requests to any server, under any leader; every refusal of a local session, also after read-only mode";
         SilentSession E4 History "silent session"
             "a silent session expires within 1.75 ticks of its timeout, and 2T/3 later if it has unanswered requests"
             "while all serving servers have an idle moment in every tick, counted again from a tick after a server is removed; local sessions by their connections";
@@ -130,7 +145,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "every session";
         MovedSession E6 History "moved session"
             "a session that moved is served only by its new server"
-            "every session that a misbehaving client moves";
+            "every session that a misbehaving client moves; every idle moment: no session has two connections";
         NoWriteAfterClose E7 History "no write after close"
             "nothing is written after a session's end"
             "every transaction";
@@ -166,7 +181,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "every expiry of a session that was renewed in the same term";
         OneHolder E18 History "one holder"
             "a client loses its connection, or reaches its read timeout, before its session expires"
-            "every connection of every session that expires, by the times at which its server sent; after a late event, or on a standalone server, a running server must reset it in time; not in read-only mode or a migration, nor for the replies before a close that the client caused";
+            "every connection of every session that expires, by the times at which its server sent; after a late event, or on a standalone server, a running server must reset it in time; not in read-only mode or before the cutover of a migration, nor for the replies before a close that the client caused";
         DeadHolder E19 History "dead holder"
             "a silent session expires within 4/3 of its timeout and two ticks, however often the leader changes"
             "every idle moment; only time under a working leader counts, less a tick per election and half a tick per other interruption";
@@ -197,6 +212,12 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
         Handover E28 History "handover"
             "a new leader grants full timeouts, then continues a quorum's newest table and longest grace"
             "every term and table";
+        FinalEnd E29 History "final end"
+            "a server closes the connection of a session that has ended, and does not resume it"
+            "every idle moment; every resumed session, against what its server had applied";
+        LocalExpiry E30 History "local expiry"
+            "a local or read-only session ends at its close, or within a tick of its timeout: it loses its connection, and a local one is not resumed"
+            "every step of a server that has had no gap of about a tick between steps for a tick; not once a write may have made the session global";
     }
     Connections {
         NoHang C1 Liveness "no hang"
@@ -376,7 +397,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "a lock or leadership has one holder; a read-write lock has one writer or only readers"
             "every step, for clients with a valid session lease";
         Fencing R2 Safety "fencing"
-            "fencing tokens increase"
+            "a fencing token is the zxid that created its holder's znode, and tokens increase"
             "every new holder; readers are compared with writers";
         NoHerdEffect R3 Safety "no herd effect"
             "a release wakes one contender"
@@ -420,6 +441,15 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
         QueuedOnce R16 Safety "queued once"
             "one put queues at most one item"
             "every acknowledgement: no two items have the same data";
+        NothingLeft R17 Safety "nothing left"
+            "a client that has left a lock, semaphore, group or barrier owns none of its znodes"
+            "the end of every such recipe, against a server that has applied all commits";
+        NoLostWakeUp R18 Safety "no lost wake-up"
+            "a recipe that waits has a request or a watch that can wake it"
+            "every turn of every recipe, also under faults";
+        CurrentCache R19 Safety "current cache"
+            "a cache that has nothing left to read equals the tree at the last zxid that its client has seen"
+            "every step of a connected client, also under faults";
     }
     Operator {
         RequestedMembers O1 Safety "requested members"

@@ -133,6 +133,7 @@ impl Settings {
         self.think_time = (self.faults_end * clients / (3 * ops)).max(4_000);
         self.locality = Locality::Global;
         self.read_only = ReadOnly::Off;
+        self.renews_leases = true;
         self.work.close = 0;
         self.work.root_age = 0;
         // Misbehaving clients take over the sessions of other clients.
