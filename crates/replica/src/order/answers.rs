@@ -45,12 +45,14 @@ impl Order {
     /// The leader does not know a connection's session. The client is notified once the leader is
     /// confirmed.
     pub(crate) fn on_session_unknown(&mut self, conn: ConnId, after: Zxid, view: &mut View<'_>) {
-        self.defer_handshake(after, Deferred::Expired(conn), view);
+        self.defer_handshake(after, Deferred::Expired(conn));
+        self.deliver_deferred(view);
     }
 
     /// Clients keep reconnecting while a full disk holds up the queue, so it drops closed
-    /// connections before it grows. It is not sorted by zxid, so an outcome behind those may be due.
-    fn defer_handshake(&mut self, after: Zxid, outcome: Deferred, view: &mut View<'_>) {
+    /// connections before it grows. It is not sorted by zxid, so that can bring a due outcome to the
+    /// front, which the caller must deliver.
+    fn defer_handshake(&mut self, after: Zxid, outcome: Deferred) {
         let deferred = &mut self.outcomes.deferred;
         if deferred.len() == deferred.capacity() {
             deferred.retain(|(_, outcome)| match outcome {
@@ -62,13 +64,6 @@ impl Order {
             deferred.reserve(deferred.len());
         }
         deferred.push_back((after, outcome));
-        mutant!(
-            "purge-leaves-a-due-outcome",
-            if after > view.applied {
-                return;
-            }
-        );
-        self.deliver_deferred(view);
     }
 
     /// Delays the reads of a resumed session until `after` is applied, so that the client sees the
@@ -81,7 +76,9 @@ impl Order {
         }
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
             pipeline.own_writes = OwnWrites::Pending;
-            self.defer_handshake(after, Deferred::Reads(conn), view);
+            self.defer_handshake(after, Deferred::Reads(conn));
+            mutant!("purge-leaves-a-due-outcome", return);
+            self.deliver_deferred(view);
         }
     }
 
