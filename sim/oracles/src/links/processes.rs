@@ -139,6 +139,16 @@ impl Processes {
         held.fold(0, |set, peer| set | bit(*peer))
     }
 
+    /// The peers that may be held even though they have answered. A reply that shows a conflict of
+    /// histories admits nobody, and the callback then runs to its end.
+    pub(super) fn called_peers(&self, now: Micros, tick: Micros) -> Servers {
+        let unused = CALLBACK_MAX - tick.clamp(SECOND, CALLBACK_MAX);
+        let is_called =
+            |it: &Process| now + if it.has_answered { unused } else { 0 } <= it.held_until;
+        let called = self.latest.iter().filter(|(_, it)| is_called(it));
+        called.fold(0, |set, (peer, _)| set | bit(*peer))
+    }
+
     /// Whether another process of `peer` has appeared since this connection's handshake.
     pub(super) fn is_superseded(&self, conn: ConnNumber, peer: usize) -> bool {
         let Some(Conn::Open {

@@ -112,13 +112,14 @@ impl Links {
         self.voting.was_withdrawn = self.has_withdrawn;
         // A callback that is overdue after a pause ends only with the next complete step.
         if self.step.is_complete {
-            self.voting.held = self.held_peers();
+            self.voting.held = self.processes.called_peers(self.now, self.limits.tick);
         }
     }
 
     /// The peers whose notifications the server may have ignored in this step, or handled late.
     pub(super) fn doubtful_peers(&self) -> Servers {
-        self.voting.held | self.held_peers() | self.step.refused
+        let called = self.processes.called_peers(self.now, self.limits.tick);
+        self.voting.held | called | self.step.refused
     }
 
     /// Whether the server has been a voting member of the same configuration throughout this step,
