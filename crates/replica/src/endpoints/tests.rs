@@ -507,6 +507,14 @@ fn a_copy_whose_log_loses_the_new_addresses_does_not_dial_the_original() {
     assert_eq!(server.hosts_of(2), ["w", "y"]);
 }
 
+#[test]
+fn a_copy_whose_log_is_cut_back_does_not_dial_a_removed_member_of_the_original() {
+    let (file, log) = (list(&["x", "y"], 9), list(&["a", "b", "c"], 7));
+    let server = Server::start(&file, &log);
+    assert_eq!(server.hosts_of(2), ["y"]);
+    assert!(server.hosts_of(3).is_empty());
+}
+
 /// The handshake of a process of server 2.
 fn handshake(incarnation: u64) -> Vec<u8> {
     let hello = Hello {
