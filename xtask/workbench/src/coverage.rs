@@ -2,10 +2,12 @@
 
 mod functions;
 mod lines;
+mod rare;
 mod reasons;
 
 use self::functions::Unentered;
 use self::lines::Lines;
+use self::rare::{Rare, SHARDS};
 use self::reasons::{REASONS, Reason};
 use crate::process::{cargo, exists, llvm_tool, output, program, root, run as run_program, target};
 use anyhow::{Context, Result, ensure};
@@ -16,7 +18,7 @@ use std::process::{Command, ExitCode};
 use std::sync::Mutex;
 use std::{env, fs, thread};
 
-/// The crates that are measured.
+/// The crates of which runs must reach most lines.
 const CRATES: [&str; 8] = [
     "replica",
     "zab-core",
@@ -27,6 +29,9 @@ const CRATES: [&str; 8] = [
     "session",
     "watch",
 ];
+
+/// These have much that only other users call, so only their rarely reached lines are listed.
+const CLIENT_CRATES: [&str; 2] = ["client-core", "recipes"];
 
 /// Generic and inlined code is counted only if the crate that instantiates it is instrumented too.
 const CALLERS: [&str; 9] = [
@@ -51,7 +56,10 @@ pub(crate) struct Options {
     /// The seeds to run of each profile. All scenarios and a part of the crash sweep run as well.
     #[arg(long, value_name = "A..B", default_value = "0..100")]
     seeds: String,
-    /// List the lines that no run reached.
+    /// The first seed of the search that shows how often each line is reached.
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    from: u64,
+    /// List the lines that no run reached, and all that are rarely reached.
     #[arg(long)]
     lines: bool,
 }
@@ -64,30 +72,52 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     let directory = target().join("coverage");
     let simulator = build(&directory)?;
     let counters = tempfile::tempdir_in(&directory)?;
-    let simulate = || {
-        let mut command = program(&simulator);
-        command.env("LLVM_PROFILE_FILE", counters.path().join("%4m.profraw"));
-        command
-    };
-    let profiles = output(simulate().arg("profiles"))?;
-    run_all(commands(&profiles, &options.seeds)?, simulate)?;
+    let mut profiles = program(&simulator);
+    profiles.env("LLVM_PROFILE_FILE", counters.path().join("profiles"));
+    let profiles = output(profiles.arg("profiles"))?;
+    let others = counters.path().join("others");
+    let shards = Vec::from_iter((1..=SHARDS).map(|it| counters.path().join(it.to_string())));
+    let mut runs = Vec::new();
+    for (number, shard) in (1..).zip(&shards) {
+        runs.push((shard, rare::command(number, options.from, shard)));
+    }
+    runs.extend(
+        commands(&profiles, &options.seeds)?
+            .into_iter()
+            .map(|it| (&others, it)),
+    );
+    let mut problems = run_all(&simulator, runs)?;
 
-    let merged = directory.join("simulate.profdata");
-    let mut merge = program(profdata);
-    merge.args(["merge", "--sparse", "--output"]).arg(&merged);
-    run_program(merge.args(entries(counters.path())?))?;
-    let mut export = program(cov);
-    export.args(["export", "--format=lcov"]);
-    export.arg("--instr-profile").arg(merged).arg(simulator);
-    export.args(CRATES.map(|name| root().join("crates").join(name)));
-    let lcov = output(&mut export)?;
-    let lines = Lines::parse(&lcov, &reasons)?;
-    let unentered = Unentered::parse(&lcov, |file| {
+    let lcov_of = |directories: &[PathBuf], crates: &[&str], options: &[&str]| {
+        let merged = directory.join("simulate.profdata");
+        let mut merge = program(&profdata);
+        merge.args(["merge", "--sparse", "--output"]).arg(&merged);
+        run_program(merge.args(directories.iter().map(|it| it.join("counters"))))?;
+        let mut export = program(&cov);
+        export.args(["export", "--format=lcov"]).args(options);
+        export.arg("--instr-profile").arg(merged).arg(&simulator);
+        output(export.args(crates.iter().map(|name| root().join("crates").join(name))))
+    };
+    let source = |file: &str| {
         fs::read_to_string(root().join("crates").join(file))
             .with_context(|| format!("cannot read crates/{file}"))
-    })?;
+    };
+    let all_runs = [shards.as_slice(), &[others]].concat();
+    let lcov = lcov_of(&all_runs, &CRATES, &[])?;
+    let lines = Lines::parse(&lcov, &reasons)?;
+    let unentered = Unentered::parse(&lcov, source)?;
 
-    let mut problems = lines.problems(&CRATES);
+    let all_crates = [CRATES.as_slice(), &CLIENT_CRATES].concat();
+    let lines_of = |directories| {
+        Lines::parse(
+            &lcov_of(directories, &all_crates, &["--skip-functions"])?,
+            &reasons,
+        )
+    };
+    let of_shards: Result<Vec<Lines>> = shards.chunks(1).map(lines_of).collect();
+    let rare = Rare::find(&lines_of(&all_runs)?, &of_shards?, &reasons, source)?;
+
+    problems.extend(lines.problems(&CRATES));
     problems.extend(unentered.stale(&reasons));
     match problems.len() {
         0 => println!("Passed: simulated runs reach enough of every crate."),
@@ -101,8 +131,13 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
         );
         println!("  {}", functions.join("\n  "));
     }
+    print!("{}", rare.summary());
     if options.lines {
-        print!("{}", lines.unreached());
+        print!("Lines that no run reached:\n{}", lines.unreached());
+        print!(
+            "Rarely reached lines, with the number of their shards:\n{}",
+            rare.lines()
+        );
     }
     Ok(ExitCode::from(u8::from(!problems.is_empty())))
 }
@@ -115,7 +150,10 @@ pub(crate) fn wrap_compiler() -> Option<ExitCode> {
     let mut compiler = Command::new(arguments.next()?);
     compiler.args(arguments);
     let package = env::var("CARGO_PKG_NAME").unwrap_or_default();
-    if CRATES.contains(&package.as_str()) || CALLERS.contains(&package.as_str()) {
+    if [CRATES.as_slice(), &CLIENT_CRATES, &CALLERS]
+        .concat()
+        .contains(&package.as_str())
+    {
         compiler.arg("-Cinstrument-coverage");
     }
     let has_passed = compiler.status().is_ok_and(|status| status.success());
@@ -176,33 +214,36 @@ fn commands(profiles: &str, seeds: &str) -> Result<Vec<Vec<OsString>>> {
     Ok(commands)
 }
 
-/// Runs the command lines on all cores.
-fn run_all(commands: Vec<Vec<OsString>>, simulate: impl Fn() -> Command + Sync) -> Result<()> {
-    eprintln!("running the simulator {} times", commands.len());
-    let waiting = Mutex::new(commands.into_iter());
+/// Runs the command lines on all cores, each with a directory for its counters. Describes those
+/// that fail.
+fn run_all(simulator: &Path, runs: Vec<(&PathBuf, Vec<OsString>)>) -> Result<Vec<String>> {
+    eprintln!("running the simulator {} times", runs.len());
+    let waiting = Mutex::new(runs.into_iter());
     let next = || waiting.lock().expect("no thread panics").next();
-    let work = || {
-        while let Some(arguments) = next() {
-            let mut command = simulate();
+    let work = || -> Result<Vec<String>> {
+        let mut failures = Vec::new();
+        while let Some((directory, arguments)) = next() {
+            let mut command = program(simulator);
+            command.env("LLVM_PROFILE_FILE", directory.join("counters/%4m.profraw"));
             let result = command.args(arguments).output()?;
             if !result.status.success() {
-                // The other threads stop too, so that the failure is shown soon.
-                while next().is_some() {}
+                failures.push(format!(
+                    "{} failed:\n{}",
+                    crate::process::shown(&command),
+                    String::from_utf8_lossy(&result.stdout)
+                ));
             }
-            ensure!(
-                result.status.success(),
-                "{} failed:\n{}",
-                crate::process::shown(&command),
-                String::from_utf8_lossy(&result.stdout)
-            );
         }
-        Ok(())
+        Ok(failures)
     };
     let cores = thread::available_parallelism().map_or(1, usize::from);
     thread::scope(|scope| {
         let workers: Vec<_> = (0..cores).map(|_| scope.spawn(work)).collect();
-        let mut workers = workers.into_iter();
-        workers.try_for_each(|worker| worker.join().expect("no thread panics"))
+        let mut failures = Vec::new();
+        for worker in workers {
+            failures.extend(worker.join().expect("no thread panics")?);
+        }
+        Ok(failures)
     })
 }
 

@@ -79,7 +79,7 @@ fn starts(record: &str) -> Option<BTreeMap<usize, bool>> {
 }
 
 /// `None` for a closure, or for a function that a macro writes.
-fn name_in(line: &str) -> Option<&str> {
+pub(super) fn name_in(line: &str) -> Option<&str> {
     let (_, rest) = line.split_once("fn ")?;
     rest.split(['(', '<']).next()
 }

@@ -51,6 +51,18 @@ impl Lines {
         Ok(Lines(files))
     }
 
+    /// Each file, with the numbers of its lines that a run reached.
+    pub(super) fn reached(&self) -> impl Iterator<Item = (&str, impl Iterator<Item = u32>)> {
+        self.0.iter().map(|(path, lines)| {
+            let reached = lines.iter().filter(|(_, is_reached)| **is_reached);
+            (path.as_str(), reached.map(|(line, _)| *line))
+        })
+    }
+
+    pub(super) fn has_reached(&self, path: &str, line: u32) -> bool {
+        self.0.get(path).and_then(|lines| lines.get(&line)) == Some(&true)
+    }
+
     /// How many lines of a crate were reached, and how many it has.
     fn count(&self, name: &str) -> (usize, usize) {
         let files = self.0.iter();
