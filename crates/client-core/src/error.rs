@@ -85,6 +85,9 @@ pub enum RecipeError {
     /// An item's name has three digits for its priority.
     #[error("the priority {0} is too large; use at most 999")]
     Priority(u16),
+    /// The caller's timeout ended before it had the lock or lease.
+    #[error("not acquired within the timeout")]
+    Timeout,
 }
 
 /// Why one operation of a multi failed.

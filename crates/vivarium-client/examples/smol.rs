@@ -59,8 +59,11 @@ async fn application(servers: String) -> Result<(), Box<dyn Error>> {
     let guard = lock.acquire().await?;
     let event = watch.next().await;
     assert_eq!(event.map(|event| event.kind), Some(EventKind::NodeCreated));
-    let second = lock.acquire_within(Duration::from_millis(20)).await?;
-    assert!(second.is_none(), "the lock has one holder");
+    let second = lock.acquire_within(Duration::from_millis(20)).await;
+    assert!(
+        second.is_err_and(|error| error.is_timeout()),
+        "the lock has one holder"
+    );
     guard.release().await;
     client.close().await;
     Ok(())

@@ -28,6 +28,11 @@ impl Error {
         )
     }
 
+    /// Whether `acquire_within` gave up, because its timeout had ended.
+    pub fn is_timeout(&self) -> bool {
+        self.cause == ClientError::Recipe(RecipeError::Timeout)
+    }
+
     /// The server's error code, if the server rejected the request. It is also `NoAuth` if a recipe
     /// lacks the permission to read the ACL that it would inherit.
     pub fn code(&self) -> Option<ErrorCode> {

@@ -78,7 +78,7 @@ async fn recipes_complete_beside_busy_work() {
     let lock = Lock::new(&client, "/lock");
     let guard = busy!(lock.acquire()).unwrap();
     for limit in [Duration::ZERO, SOON] {
-        assert!(busy!(lock.acquire_within(limit)).unwrap().is_none());
+        assert!(busy!(lock.acquire_within(limit)).is_err_and(|error| error.is_timeout()));
     }
     busy!(guard.release());
     busy!(
@@ -147,7 +147,11 @@ fn a_caller_needs_no_timers() {
         .unwrap()
         .block_on(async {
             let guard = lock.acquire().await.unwrap();
-            assert!(lock.acquire_within(SOON).await.unwrap().is_none());
+            assert!(
+                lock.acquire_within(SOON)
+                    .await
+                    .is_err_and(|error| error.is_timeout())
+            );
             ensemble.pause(1);
             guard.lost().await;
             ensemble.resume(1);

@@ -28,7 +28,12 @@ async fn a_lock_is_granted_in_fifo_order() {
     let order = waiting.contenders().await.unwrap();
     assert_eq!(order[0], "first");
     let timeout = Duration::from_millis(1);
-    assert!(waiting.acquire_within(timeout).await.unwrap().is_none());
+    assert!(
+        waiting
+            .acquire_within(timeout)
+            .await
+            .is_err_and(|error| error.is_timeout())
+    );
 
     let fence = first.fence();
     first.release().await;
@@ -166,7 +171,11 @@ async fn a_contender_waits_for_a_holder_whose_node_it_may_not_read() {
     let guard = Lock::new(&client, "/lock").acl(&[own]).acquire().await;
     let lock = Lock::new(&other, "/lock");
     let timeout = Duration::from_millis(20);
-    assert!(lock.acquire_within(timeout).await.unwrap().is_none());
+    assert!(
+        lock.acquire_within(timeout)
+            .await
+            .is_err_and(|error| error.is_timeout())
+    );
     let (next, ()) = futures::join!(lock.acquire(), guard.unwrap().release());
     assert!(next.unwrap().is_held());
 }
@@ -193,7 +202,7 @@ async fn a_lock_is_released_even_at_the_request_limit() {
     reading.await.unwrap();
     let timeout = Duration::from_secs(20);
     let next = Lock::new(&other, "/lock").acquire_within(timeout).await;
-    assert!(next.unwrap().is_some());
+    assert!(next.unwrap().is_held());
 }
 
 #[tokio::test]

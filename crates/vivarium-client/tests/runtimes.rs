@@ -61,7 +61,7 @@ fn a_blocking_client_closes_its_session_wherever_it_is_dropped() {
         let zk = open(&ensemble.connect_string());
         let lock = Lock::new(&zk, "/a");
         let taken = zk.wait(lock.acquire_within(zk.session().timeout / 2));
-        let _guard = taken.unwrap().expect("the last session was closed");
+        let _guard = taken.expect("the last session was closed");
         thread::spawn(move || place(zk)).join().unwrap();
     }
 }

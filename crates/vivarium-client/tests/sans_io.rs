@@ -30,7 +30,11 @@ fn a_blocking_program_keeps_its_lock_follows_a_watch_and_releases() {
 
     // Without renewal, the program's lease would end during this wait.
     let lock = Lock::new(&rival, "/locks/config");
-    assert!(rival.wait(lock.acquire_within(timeout)).unwrap().is_none());
+    assert!(
+        rival
+            .wait(lock.acquire_within(timeout))
+            .is_err_and(|error| error.is_timeout())
+    );
     rival.wait(rival.set_data("/config", b"1", None)).unwrap();
     assert_eq!(reports.recv().unwrap(), "/config has changed");
 

@@ -20,8 +20,8 @@ async fn a_semaphore_limits_the_number_of_leases() {
         let second = semaphore.acquire().await.unwrap();
         assert!(first.is_held() && second.is_held());
         let timeout = Duration::from_millis(20);
-        let third = semaphore.acquire_within(timeout).await.unwrap();
-        assert!(third.is_none());
+        let third = semaphore.acquire_within(timeout).await;
+        assert!(third.is_err_and(|error| error.is_timeout()));
         let (third, ()) = futures::join!(semaphore.acquire(), first.release());
         assert!(third.unwrap().is_held());
         client.delete_recursive("/semaphore").await.unwrap();

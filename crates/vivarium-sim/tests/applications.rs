@@ -45,9 +45,13 @@ async fn use_recipes(client: &Client) -> Result<(), Box<dyn std::error::Error>> 
     let _members = CachedTree::open(client, "/members").await?;
     let (lock, queue) = (Lock::new(client, "/lock"), Queue::new(client, "/queue"));
     loop {
-        if let Some(guard) = lock.acquire_within(SECOND).await? {
-            Counter::new(client, "/counter").add(1).await?;
-            guard.release().await;
+        match lock.acquire_within(SECOND).await {
+            Ok(guard) => {
+                Counter::new(client, "/counter").add(1).await?;
+                guard.release().await;
+            }
+            Err(error) if error.is_timeout() => {}
+            Err(error) => return Err(error.into()),
         }
         queue
             .put(format!("{:?}", runtime::system_time()).as_bytes())

@@ -78,11 +78,16 @@ fn attempts_that_are_abandoned_during_an_outage_leave_room_for_other_requests() 
         let (lock, pool) = (Lock::new(&client, "/a"), Semaphore::new(&client, "/b", 1));
         let (barrier, moment) = (DoubleBarrier::new(&client, "/c", 1), SECOND / 10);
         for _ in 0..20 {
-            assert!(matches!(
-                lock.acquire_within(Duration::ZERO).await,
-                Ok(None)
-            ));
-            assert!(matches!(pool.acquire_within(moment).await, Ok(None)));
+            assert!(
+                lock.acquire_within(Duration::ZERO)
+                    .await
+                    .is_err_and(|error| error.is_timeout())
+            );
+            assert!(
+                pool.acquire_within(moment)
+                    .await
+                    .is_err_and(|error| error.is_timeout())
+            );
             assert!(timeout(moment, barrier.enter()).await.is_none());
             assert!(
                 timeout(moment, Queue::new(&client, "/d").take())
@@ -216,8 +221,8 @@ fn a_timeout_of_zero_takes_only_what_is_free() {
         let take = || join(lock.acquire_within(zero), pool.acquire_within(zero));
         for _ in 0..2 {
             let held = take().await;
-            assert!(matches!(held, (Ok(Some(_)), Ok(Some(_)))));
-            assert!(matches!(take().await, (Ok(None), Ok(None))));
+            assert!(matches!(held, (Ok(_), Ok(_))));
+            assert!(matches!(take().await, (Err(a), Err(b)) if a.is_timeout() && b.is_timeout()));
             sleep(SECOND).await;
         }
     });

@@ -117,19 +117,20 @@ impl Lock {
         Err(failed("acquire", &self.path, cause))
     }
 
-    /// As [`Lock::acquire`], but returns `None` after `timeout`. A timeout of zero takes a free lock,
-    /// and returns `None` if the lock is taken or there is no connection.
+    /// As [`Lock::acquire`], but fails after `timeout`. A timeout of zero takes a free lock, and
+    /// fails if the lock is taken or there is no connection.
     ///
-    /// `None` does not prove that the lock has a holder. Just after a server or this program has
-    /// stalled, taking a free lock may need a third of the session timeout.
+    /// A timeout does not prove that the lock has a holder. Just after a server or this program
+    /// has stalled, taking a free lock may need a third of the session timeout.
     ///
     /// # Errors
-    /// As [`Lock::acquire`].
-    pub async fn acquire_within(&self, timeout: Duration) -> Result<Option<LockGuard>, Error> {
+    /// As [`Lock::acquire`], or one for which [`Error::is_timeout`] is true.
+    pub async fn acquire_within(&self, timeout: Duration) -> Result<LockGuard, Error> {
         let recipe = self.contend();
         let blocked = recipe.wait(Contender::is_blocked);
-        let granted = within(&self.client, timeout, self.granted(&recipe), blocked).await;
-        Ok(granted.transpose()?.map(|it| LockGuard::new(recipe, it)))
+        let granted = self.granted(&recipe);
+        let grant = within(&self.client, &self.path, timeout, granted, blocked).await?;
+        Ok(LockGuard::new(recipe, grant))
     }
 
     /// The names of the holder and of the waiting clients, in the order of the queue.

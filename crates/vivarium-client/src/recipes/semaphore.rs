@@ -111,17 +111,16 @@ impl Semaphore {
     }
 
     /// As [`Semaphore::acquire`], with a timeout as in [`super::Lock::acquire_within`]. With zero,
-    /// it also returns `None` while another client is taking a lease.
+    /// it also fails while another client is taking a lease.
     ///
     /// # Errors
-    /// As [`Semaphore::acquire`].
-    pub async fn acquire_within(&self, timeout: Duration) -> Result<Option<Lease>, Error> {
+    /// As [`Semaphore::acquire`], or one for which [`Error::is_timeout`] is true.
+    pub async fn acquire_within(&self, timeout: Duration) -> Result<Lease, Error> {
         let recipe = self.queue();
         let blocked = recipe.wait(recipes::Lease::is_blocked);
-        let granted = within(&self.client, timeout, self.granted(&recipe), blocked).await;
-        Ok(granted
-            .transpose()?
-            .map(|session| Lease { recipe, session }))
+        let (path, granted) = (self.pool.directory(), self.granted(&recipe));
+        let session = within(&self.client, path, timeout, granted, blocked).await?;
+        Ok(Lease { recipe, session })
     }
 }
 
