@@ -74,6 +74,9 @@ impl Joining {
     }
 
     pub(super) fn next_deadline(&self) -> Option<Instant> {
+        if self.leaving.is_empty() {
+            return None;
+        }
         self.leaving.values().copied().min()
     }
 
