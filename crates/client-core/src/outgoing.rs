@@ -27,7 +27,12 @@ pub(crate) fn prepare(
         Purpose::User { ticket, effect },
     );
     let bytes = queued.frame.len() - LENGTH_WORD_BYTES;
-    if bytes > frame_bytes_max {
+    let is_too_long = bytes > frame_bytes_max;
+    zk_types::mutant!(
+        "request-at-the-limit-is-refused",
+        is_too_long = bytes >= frame_bytes_max
+    );
+    if is_too_long {
         return Err(ClientError::TooLong {
             bytes,
             limit: frame_bytes_max,
@@ -228,7 +233,11 @@ fn multi_op<'a>(chroot: &Chroot, op: &'a MultiOp) -> Result<Op<'a>, ClientError>
         } => set_data_op(chroot, path, data.as_deref(), *version)?,
         MultiOp::Check { path, version } => Op::Check {
             path: server_path(chroot, path)?,
-            version: version.unwrap_or(ANY_VERSION),
+            version: zk_types::mutant!(
+                "check-loses-its-version",
+                version.unwrap_or(ANY_VERSION),
+                ANY_VERSION
+            ),
         },
     })
 }

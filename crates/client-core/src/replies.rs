@@ -28,7 +28,12 @@ pub(crate) fn response(chroot: &Chroot, opcode: OpCode, body: &[u8]) -> Result<R
         zk_proto::Response::Stat(stat) if opcode == OpCode::Exists => Response::Exists(Some(stat)),
         zk_proto::Response::Stat(stat) => Response::Set(stat),
         zk_proto::Response::Data { data, stat } => Response::Data {
-            data: data.map(Cow::into_owned),
+            data: zk_types::mutant!(
+                "null-data-becomes-empty",
+                data,
+                data.or(Some(Cow::Borrowed(&[][..])))
+            )
+            .map(Cow::into_owned),
             stat,
         },
         zk_proto::Response::Acl { acl, stat } => Response::Acl { acl, stat },

@@ -167,6 +167,12 @@ impl Election {
             self.set_vote(if is_better(&vote, &own) { vote } else { own });
             Recipients::All
         } else if is_better(&vote, &mine) {
+            mutant!(
+                "better-vote-ignored",
+                if mine != own && self.standing == Standing::Member {
+                    return Recipients::None;
+                }
+            );
             self.set_vote(vote);
             mutant!("better-vote-not-passed-on", {
                 self.tally.insert(from, vote);

@@ -150,6 +150,7 @@ impl Looking {
         let is_question = (received.state, received.vote, received.standing)
             == (PeerState::Looking, None, Standing::Member)
             && cx.settings.failover_timeout_in_effect().is_some();
+        mutant!("question-not-answered", is_question = false);
         match recipients {
             Recipients::None if is_question && self.election.vote().is_some() => {
                 cx.notify(from, self.election.vote(), PeerState::Looking);
@@ -376,7 +377,9 @@ impl Looking {
             Verdict::Leaning(vote) => {
                 if self.finalizing != Some(vote) {
                     self.finalizing = Some(vote);
-                    cx.set_timer(Timer::Finalize, now + cx.settings.finalize_wait);
+                    let wait = cx.settings.finalize_wait;
+                    mutant!("finalize-wait-doubled", wait = wait * 2);
+                    cx.set_timer(Timer::Finalize, now + wait);
                 }
                 Next::Stay
             }

@@ -115,8 +115,7 @@ impl Migration {
                 return Ok(());
             }
         }
-        apache.receive(event, context!(cx));
-        Ok(())
+        apache.receive(event, context!(cx))
     }
 }
 

@@ -89,8 +89,9 @@ pub struct Tap {
     /// The session, once granted.
     pub session: Option<i64>,
     pub read_only: bool,
-    /// The zxids of replies that the client has not yet returned to its caller.
-    pub unclaimed: VecDeque<i64>,
+    /// The replies that the client has not yet returned to its caller: the indices in `frames` of
+    /// each request and its reply.
+    pub unclaimed: VecDeque<(usize, usize)>,
     pub logins: Logins,
     /// The indices in `frames` of the requests that await a reply.
     in_flight: VecDeque<usize>,
@@ -176,6 +177,28 @@ impl Tap {
                 error: *error,
                 body,
             })
+        })
+    }
+
+    /// Takes the next reply that the client owes its caller.
+    pub fn claim(&mut self) -> Option<Exchange<'_>> {
+        let (frame, reply) = self.unclaimed.pop_front()?;
+        let (xid, request) = self.frames[frame].what.request()?;
+        let Frame { time, what, .. } = &self.frames[reply];
+        let FrameKind::Reply {
+            zxid, error, body, ..
+        } = what
+        else {
+            return None;
+        };
+        Some(Exchange {
+            frame,
+            xid,
+            request,
+            time: *time,
+            zxid: *zxid,
+            error: *error,
+            body,
         })
     }
 
@@ -269,17 +292,16 @@ impl Tap {
                 self.read_only = *read_only;
                 self.session = (*session != 0).then_some(*session);
             }
-            FrameKind::Reply {
-                zxid, error, body, ..
-            } => {
+            FrameKind::Reply { error, body, .. } => {
                 // The request may be missing, because a tap that only feeds a trace discards its
                 // frames.
                 let sent = self.in_flight.pop_front();
                 let is_renewal = sent == self.renewal;
-                let sent = sent.and_then(|at| self.frames.get(at));
-                if let Some((_, request)) = sent.and_then(|frame| frame.what.request()) {
+                if let Some(at) = sent
+                    && let Some((_, request)) = self.frames.get(at).and_then(|it| it.what.request())
+                {
                     if request.is_from_application() && !is_renewal {
-                        self.unclaimed.push_back(*zxid);
+                        self.unclaimed.push_back((at, self.frames.len()));
                     }
                     if *error == 0 {
                         self.logins.answered(self.frames.len(), request, body);
@@ -453,7 +475,7 @@ mod tests {
         }
         assert!(tap.unclaimed.is_empty());
         tap.down((0, 0), &frame(&[1, 0, 8, -127])).unwrap();
-        assert_eq!(tap.unclaimed, [8]);
+        assert_eq!(tap.claim().map(|it| (it.xid, it.zxid)), Some((1, 8)));
         assert!(tap.is_idle());
     }
 }

@@ -95,6 +95,7 @@ impl Client {
             }
         } else if is_open {
             self.send_auth(now, &auth);
+            zk_types::mutant!("added-login-is-not-repeated", return);
         }
         self.config.auths.push(auth);
     }

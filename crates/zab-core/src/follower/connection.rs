@@ -48,6 +48,7 @@ impl Follower {
                 "dial-waits-for-the-init-limit",
                 timeout = cx.ticks(cx.settings.init_limit)
             );
+            mutant!("impatient-follower", timeout = timeout / 4);
             cx.set_timer(Timer::Connect, now + timeout);
         }
         cx.setbacks.on(Event::Dialled(now));
@@ -76,6 +77,7 @@ impl Follower {
         }
         self.link = NO_LINK;
         if !matches!(self.stage, Stage::Dialling) {
+            mutant!("follower-ignores-a-closed-link", return Next::Stay);
             return self.give_up();
         }
         cx.set_timer(Timer::Dial, now + self.redial_after);

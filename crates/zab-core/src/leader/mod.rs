@@ -292,6 +292,7 @@ impl Leader {
                 received.vote.is_some_and(|vote| vote.leader == cx.me)
             }
         };
+        mutant!("candidate-ignores-a-new-round", follows = true);
         if !linked && !follows {
             self.supporters.remove(from);
         }

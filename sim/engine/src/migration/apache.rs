@@ -126,7 +126,11 @@ impl Apache {
         }
     }
 
-    pub(super) fn receive(&mut self, event: SocketEvent, cx: &mut Context<'_>) {
+    pub(super) fn receive(
+        &mut self,
+        event: SocketEvent,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
         let (conn, server) = (event.conn, event.node - self.first_node);
         let leads = server == self.leader && matches!(self.phase, Phase::Syncing | Phase::Serving);
         match event.io {
@@ -136,11 +140,12 @@ impl Apache {
             }
             SocketIo::Accepted(_) | SocketIo::Closed => self.close(conn, cx),
             SocketIo::Bytes(bytes) if self.learners.contains_key(&conn) => {
-                self.on_learner_bytes(conn, &bytes, cx);
+                self.on_learner_bytes(conn, &bytes, cx)?;
             }
             SocketIo::Bytes(bytes) => self.on_client_bytes(conn, &bytes, cx),
             SocketIo::Connected | SocketIo::Sent(_) => {}
         }
+        Ok(())
     }
 
     pub(super) fn on_event(

@@ -12,8 +12,7 @@ mod roaming;
 use self::health_check::{HEALTH_CHECK_ROUNDS, HealthCheck};
 use self::machine::machine;
 use super::Known;
-use crate::event::ClientEvent;
-use crate::event::Event;
+use crate::event::{Aim, ClientEvent, Event};
 use crate::host::Context;
 use crate::workload::recipe_client::RecipeClient;
 use crate::{panics, workload};
@@ -23,7 +22,7 @@ use sim_core::internal::{
 };
 use sim_model::wire::{FrameKind, Tap};
 use sim_oracles::availability::Incident;
-use sim_oracles::clients::{LeaseBounds, Timers, Watches};
+use sim_oracles::clients::{Calls, LeaseBounds, Timers, Watches};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
@@ -39,6 +38,8 @@ use zk_types::{Instant, SessionId};
 const CATCH_UP_SPEED: u64 = 6;
 /// How many times more requests it may then have in flight.
 const CATCH_UP_DEPTH: usize = 4;
+/// The requests in flight above which a client sends no aimed ones.
+const AIMED_DEPTH: usize = 40;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ClientMode {
@@ -57,6 +58,7 @@ pub(crate) struct SimClient {
     tick: Micros,
     machine: Client,
     timers: Timers,
+    calls: Calls,
     lease: LeaseBounds,
     /// Whether the machine was last told to renew its session lease.
     renews_lease: bool,
@@ -120,6 +122,7 @@ impl SimClient {
             tick: settings.tick,
             machine,
             timers,
+            calls: Calls::new(index, settings.chroot(index)),
             lease: LeaseBounds::default(),
             renews_lease: false,
             logins: Vec::new(),
@@ -265,6 +268,23 @@ impl SimClient {
         workload::witness(&mut self.rng, self.index, self.draws)
     }
 
+    /// Draws requests for one znode, unless many are under way.
+    pub(crate) fn draw_aimed(&mut self, aim: Aim, path: &str, settings: &Settings) -> Vec<Ask> {
+        if self.pending.len() > AIMED_DEPTH {
+            return Vec::new();
+        }
+        self.draws += 1;
+        let (rng, known) = (&mut self.rng, &self.known);
+        workload::aimed(
+            rng,
+            &settings.work,
+            known,
+            self.index,
+            self.draws,
+            (aim, path),
+        )
+    }
+
     /// Draws requests, unless `depth` of them are under way.
     fn draw_below(&mut self, depth: usize, settings: &Settings) -> Vec<Ask> {
         let is_busy = self.pending.len() >= depth;
@@ -277,6 +297,9 @@ impl SimClient {
             return Vec::new();
         }
         self.draws += 1;
+        if settings.has_logins && self.rng.percent(1) {
+            return vec![Ask::Auth(b"client:password".to_vec())];
+        }
         let (rng, known) = (&mut self.rng, &self.known);
         workload::next(rng, &settings.work, known, self.index, self.draws)
     }
@@ -518,6 +541,7 @@ impl SimClient {
                 self.lease.on_bytes(&taps[tap]);
             }
             (Input::Close, _) => self.timers.on_close(now),
+            (Input::AddAuth(auth), _) => self.calls.on_auth(auth),
             _ => {}
         }
     }
@@ -570,6 +594,7 @@ impl SimClient {
         self.leaked_watch_bytes = 0;
         (self.machine, self.timers) = machine(cx.noise, self.index, self.generation, cx.settings);
         self.lease = LeaseBounds::default();
+        self.calls = Calls::new(self.index, cx.settings.chroot(self.index));
         self.roster = roaming::whole_roster(cx.settings);
         self.members_read = None;
         self.has_roamed = false;

@@ -3,6 +3,7 @@
 //! holds ([`Holding`]) to the checks in `recipe_workload`. A machine identifies a request by an
 //! `Ask`, and the client by a `Ticket`.
 
+mod failures;
 mod last_item;
 mod mirror;
 mod revocation;
@@ -90,8 +91,12 @@ pub(crate) enum Outcome {
     MissedLockLoss,
     /// The cache shows this path with this `mzxid`, although it has already shown a later one.
     CacheWentBack(String, Zxid),
+    /// The cache has changed, and its count of changes has not increased.
+    CacheChangedSilently,
     /// A recipe waits, although it has neither a request nor a watch.
     WaitsForNothing,
+    /// A recipe has failed with an error that it should have got over.
+    FailedNeedlessly(ClientError),
 }
 
 /// What a client thinks it holds, while its session cannot have expired.
@@ -129,8 +134,16 @@ pub(crate) struct RecipeClient {
     awaited: BTreeMap<Ticket, bool>,
     /// Whether a recipe that owns ephemeral znodes has ended since the last check.
     pub(crate) has_released: bool,
+    /// The most ephemeral znodes that its other recipes could own at that time.
+    pub(crate) znodes_in_use: usize,
+    /// Whether a request of this session has had an error that may end a recipe.
+    has_had_fatal_error: bool,
     /// The number of machines so far, which is part of the machines' names.
     started: u64,
+    /// The additions that were given up, and have reported that they changed nothing.
+    unapplied: u64,
+    /// Whether the latest producer was told to give up, after which it reports a lost connection.
+    has_abandoned_put: bool,
     /// Unclaimed items that the previous consumer saw, which the next one tries first.
     free: VecDeque<String>,
     /// The data of the item whose removal is in flight.
@@ -144,6 +157,8 @@ pub(crate) struct RecipeClient {
     contradictions: u32,
     /// The latest change of each node that the client's cache has shown.
     cached_mzxids: BTreeMap<String, Zxid>,
+    /// At the last turn: the cache's count of changes, and the sum of its nodes' `mzxid`s.
+    cached_changes: (u64, u64),
     /// The client's condition at the last check; `None` if a machine has changed since.
     last_checked: Option<SessionState>,
     /// How often the client has completed its recipe. Reset when the faults end.
@@ -165,7 +180,11 @@ impl RecipeClient {
             outgoing: VecDeque::new(),
             awaited: BTreeMap::new(),
             has_released: false,
+            znodes_in_use: 0,
+            has_had_fatal_error: false,
             started: 0,
+            unapplied: 0,
+            has_abandoned_put: false,
             free: VecDeque::new(),
             acknowledging: None,
             last_item: LastItem::Due(0),
@@ -173,6 +192,7 @@ impl RecipeClient {
             revoked: None,
             contradictions: 0,
             cached_mzxids: BTreeMap::new(),
+            cached_changes: (0, 0),
             last_checked: None,
             rounds_done: 0,
             sessions_ended: 0,
@@ -189,6 +209,7 @@ impl RecipeClient {
     }
 
     pub(crate) fn on_reply(&mut self, ticket: Ticket, result: &Result<Response, ClientError>) {
+        self.has_had_fatal_error |= failures::is_fatal(result);
         if result.is_err() || self.awaited.get(&ticket) == Some(&false) {
             self.awaited.remove(&ticket);
         }
@@ -247,6 +268,7 @@ impl RecipeClient {
         self.last_checked = None;
         self.pending.clear();
         self.outgoing.clear();
+        self.has_had_fatal_error = false;
         self.sessions_ended += 1;
     }
 
@@ -309,9 +331,9 @@ impl RecipeClient {
         }
     }
 
-    /// How many additions the client has begun.
-    pub(crate) fn started(&self) -> u64 {
-        self.started
+    /// How many of the client's additions may have been applied.
+    pub(crate) fn additions(&self) -> u64 {
+        self.started - self.unapplied
     }
 
     pub(crate) fn sessions_ended(&self) -> u64 {
@@ -345,6 +367,10 @@ impl RecipeClient {
     }
 
     fn record_outcome(&mut self, machine: Machine) {
+        self.check_failure(&machine);
+        let is_of_queue =
+            |it: &&Machine| matches!(it, Machine::Producer(..) | Machine::Consumer(_));
+        self.znodes_in_use = self.machines.iter().flatten().filter(is_of_queue).count();
         self.has_released |= matches!(
             machine,
             Machine::Contender(..)
@@ -352,6 +378,9 @@ impl RecipeClient {
                 | Machine::Presence(_)
                 | Machine::BarrierOwner(..)
                 | Machine::Participant(_)
+                | Machine::Producer(..)
+                | Machine::Consumer(_)
+                | Machine::Addition(_)
         );
         match machine {
             Machine::Producer(producer, data) if matches!(producer.outcome(), Some(Ok(_))) => {
@@ -376,6 +405,8 @@ impl RecipeClient {
                 if let Some(Sum::Is(number)) = addition.sum() {
                     self.rounds_done += 1;
                     self.outcomes.push(Outcome::Counted(number));
+                } else if addition.sum() == Some(Sum::Failed(ClientError::Closed)) {
+                    self.unapplied += 1;
                 }
             }
             Machine::SingleRequest(single_request) if self.kind == RecipeKind::Revocation => {

@@ -134,7 +134,7 @@ impl Workload {
         let Some(kind) = self.recipe_clients().next().map(RecipeClient::kind) else {
             return Ok(());
         };
-        let additions = self.recipe_clients().map(RecipeClient::started).sum();
+        let additions = self.recipe_clients().map(RecipeClient::additions).sum();
         let mut holdings = Vec::new();
         // A paused client counts, because it may act on its belief as soon as it resumes.
         for client in self
@@ -388,6 +388,10 @@ impl RecipeWorkload {
                 let seen = format!("the recipe of {who} waits without a request or a watch");
                 return violation(Rule::NoLostWakeUp, seen);
             }
+            Outcome::FailedNeedlessly(error) => {
+                let seen = format!("the recipe of {who} has failed: {error}");
+                return violation(Rule::JustifiedFailure, seen);
+            }
             Outcome::WasRevoked(node) => {
                 Rule::Revocation.checked();
                 if !self.revoked.contains(&node) {
@@ -399,6 +403,10 @@ impl RecipeWorkload {
                     Rule::MonotonicCache,
                     format!("{who} sees {path} of {:#x} again", zxid.0),
                 );
+            }
+            Outcome::CacheChangedSilently => {
+                let seen = format!("the cache of {who} has not counted a change");
+                return violation(Rule::ChangeCounted, seen);
             }
             Outcome::Counted(number) => {
                 Rule::CountedOnce.checked();

@@ -134,11 +134,6 @@ impl Processes {
         self.latest.keys().fold(0, |set, peer| set | bit(*peer))
     }
 
-    pub(super) fn held_peers(&self, now: Micros) -> Servers {
-        let held = self.latest.keys().filter(|peer| self.may_hold(**peer, now));
-        held.fold(0, |set, peer| set | bit(*peer))
-    }
-
     /// The peers that may be held even though they have answered. A reply that shows a conflict of
     /// histories admits nobody, and the callback then runs to its end.
     pub(super) fn called_peers(&self, now: Micros, tick: Micros) -> Servers {

@@ -117,7 +117,7 @@ impl Links {
     }
 
     /// The peers whose notifications the server may have ignored in this step, or handled late.
-    pub(super) fn doubtful_peers(&self) -> Servers {
+    pub(crate) fn doubtful_peers(&self) -> Servers {
         let called = self.processes.called_peers(self.now, self.limits.tick);
         self.voting.held | called | self.step.refused
     }

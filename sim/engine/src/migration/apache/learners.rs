@@ -8,6 +8,8 @@ use crate::migration::apache::state::Logged;
 use apache_peer::{Kind, Packet};
 use jute::{Reader, Writer};
 use sim_core::internal::{ConnNumber, Micros, Side};
+use sim_oracles::service::ActivityReports;
+use sim_oracles::violation::Violation;
 use zk_proto::{OpCode, decode_op};
 use zk_types::{SessionId, Zxid};
 
@@ -25,6 +27,7 @@ pub(super) struct Learner {
     unread: Vec<u8>,
     stage: Stage,
     last_seen: Micros,
+    reports: ActivityReports,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,6 +48,7 @@ impl Learner {
             unread: Vec::new(),
             stage: Stage::Connected,
             last_seen: now,
+            reports: ActivityReports::default(),
         }
     }
 }
@@ -55,19 +59,25 @@ impl Apache {
         conn: ConnNumber,
         bytes: &[u8],
         cx: &mut Context<'_>,
-    ) {
+    ) -> Result<(), Violation> {
         let learner = self.learner(conn);
         learner.last_seen = cx.queue.now();
         let mut unread = std::mem::take(&mut learner.unread);
         unread.extend_from_slice(bytes);
         let mut rest = &unread[..];
         while let Some(packet) = Packet::read(&mut rest).expect("a learner sends packets") {
-            self.on_packet(conn, &packet, cx);
+            self.on_packet(conn, &packet, cx)?;
         }
         self.learner(conn).unread = rest.to_vec();
+        Ok(())
     }
 
-    fn on_packet(&mut self, conn: ConnNumber, packet: &Packet<'_>, cx: &mut Context<'_>) {
+    fn on_packet(
+        &mut self,
+        conn: ConnNumber,
+        packet: &Packet<'_>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
         let data = packet.data.unwrap_or_default();
         let reader = &mut Reader::new(data, data.len());
         let epoch = Zxid::marker(self.epoch);
@@ -92,9 +102,19 @@ impl Apache {
             }
             (Kind::Ack, Stage::Serving) => {}
             (Kind::Ping, Stage::Serving) => {
+                let (now, mut sessions) = (cx.queue.now(), Vec::new());
                 while reader.remaining() > 0 {
                     let (session, timeout_ms) = read_session(reader);
-                    self.touch(session, timeout_ms, cx.queue.now());
+                    self.touch(session, timeout_ms, now);
+                    sessions.push((session.0, timeout_ms));
+                }
+                let reports = &mut self.learner(conn).reports;
+                if cx.oracles.has_cut_over() {
+                    reports.on_cutover();
+                }
+                if let Some((server, ..)) = cx.net.ends(conn) {
+                    let service = &cx.oracles.service;
+                    service.check_activity_report(server, reports, &sessions, now)?;
                 }
             }
             (Kind::Revalidate, Stage::Serving) => {
@@ -106,7 +126,8 @@ impl Apache {
                 let opcode = reader.int("type").ok().and_then(OpCode::from_code);
                 let opcode = opcode.expect("a learner forwards known requests");
                 if opcode == OpCode::Sync {
-                    return self.enqueue(Work::Sync(conn), cx);
+                    self.enqueue(Work::Sync(conn), cx);
+                    return Ok(());
                 }
                 let op = decode_op(opcode, reader.rest(), usize::MAX);
                 let op = op.expect("a learner forwards well-formed requests");
@@ -114,6 +135,7 @@ impl Apache {
             }
             (kind, stage) => panic!("a learner sent {kind:?} in the stage {stage:?}"),
         }
+        Ok(())
     }
 
     /// Sends a learner what it lacks of the leader's log. A leader without a quorum sends its
@@ -169,7 +191,7 @@ impl Apache {
             if learner.stage >= Stage::Syncing {
                 let mut logged = logged.clone();
                 // Injects a wrong digest, so that the learner believes that its tree has diverged.
-                if self.has_faults && self.rng.chance(700) {
+                if self.has_faults && self.rng.chance(2_500) {
                     logged.digest = logged.digest.map(|digest| !digest);
                 }
                 let (zxid, payload) = (logged.header.zxid, logged.payload());
@@ -186,6 +208,7 @@ impl Apache {
                 self.close(conn, cx);
             } else if learner.stage == Stage::Serving {
                 send(conn, Kind::Ping, self.committed.tree.last_zxid(), None, cx);
+                self.learner(conn).reports.on_ping(cx.queue.now());
             }
         }
     }

@@ -20,7 +20,7 @@ use sim_oracles::violation::Violation;
 use sim_script::bound::Bound;
 use sim_script::members::id;
 use sim_script::names::server_name;
-use sim_script::settings::Locality;
+use sim_script::settings::{Locality, Settings};
 use sim_trace::trace::Kind;
 use zk_types::{ErrorCode, RecordBody, Zxid};
 
@@ -59,6 +59,8 @@ impl SimClient {
                         let seen = format!("{} sends a malformed frame", self.name());
                         return Err(Rule::ClientFrames.violated(seen).client(self.index));
                     }
+                    self.calls.on_sent(&taps[tap])?;
+                    check_sent(self.index, &bytes, cx.settings)?;
                     if is_timeout {
                         taps[tap].on_timer_request();
                     }
@@ -105,14 +107,14 @@ impl SimClient {
                         let seen = format!("{} completed request {} twice", self.name(), ticket.0);
                         Rule::SingleCompletion.violated(seen).client(self.index)
                     })?;
+                    if let Err(ClientError::TooLong { bytes, .. }) = result {
+                        check_refused(self.index, bytes, cx.settings)?;
+                    }
                     if self.is_bystander(cx.settings) {
                         let error = result.as_ref().err().map(ToString::to_string);
                         cx.oracles.load.check_bystander(error.as_deref())?;
                     }
                     self.answered += u64::from(zxid.is_some());
-                    if let Some(zxid) = zxid {
-                        self.match_next_reply(zxid.0, taps)?;
-                    }
                     let record = Record {
                         order,
                         ticket,
@@ -120,6 +122,9 @@ impl SimClient {
                         zxid,
                         result: &result,
                     };
+                    let tap = self.tap.filter(|_| zxid.is_some());
+                    let exchange = tap.and_then(|tap| taps[tap].claim());
+                    self.calls.on_result(&record, exchange)?;
                     if let Some(playback) = &mut cx.playback {
                         let transcript = &mut cx.notes.transcript;
                         playback.on_reply(transcript, now, (self.index, ticket), &result);
@@ -171,6 +176,7 @@ impl SimClient {
                             recipe.on_watch_event(*ticket, &event);
                         }
                     }
+                    self.calls.on_event(&event, taps)?;
                     if !is_node_event {
                         self.watches.on_session_event(&watchers)?;
                     }
@@ -197,6 +203,7 @@ impl SimClient {
                     let session = self.session().0;
                     self.on_state_change(state, is_timeout, cx)?;
                     self.timers.on_state(state, session, taps, now)?;
+                    self.calls.on_state(state, self.tap.map(|tap| &taps[tap]))?;
                 }
                 Output::ConnectionLost { server, loss } => {
                     if let Some(tap) = tap_before {
@@ -225,6 +232,8 @@ impl SimClient {
             }
         }
         self.watches.check_ends()?;
+        self.calls
+            .check(self.machine.state(), self.is_connected, self.pending.len())?;
         self.set_timer(cx);
         let deadline = self.machine.next_deadline().map(|at| at.as_micros());
         self.timers.check(deadline, is_timeout, now)?;
@@ -292,20 +301,6 @@ impl SimClient {
             due / 1_000
         );
         Err(Rule::ClientPing.violated(seen).client(self.index))
-    }
-
-    /// A result must be the next reply that the client received.
-    fn match_next_reply(&self, zxid: u64, taps: &mut [Tap]) -> Result<(), Violation> {
-        Rule::FaithfulResult.checked();
-        let received = self.tap.and_then(|tap| taps[tap].unclaimed.pop_front());
-        if received.map(i64::cast_unsigned) == Some(zxid) {
-            return Ok(());
-        }
-        let seen = format!(
-            "{} returned a result at {zxid:#x} that is not the next reply",
-            self.name()
-        );
-        Err(Rule::FaithfulResult.violated(seen).client(self.index))
     }
 
     /// Every reply that the client received must reach its caller.
@@ -390,6 +385,28 @@ impl SimClient {
             }
         }
         Ok(())
+    }
+}
+
+/// A server with the client's limit would close every connection over a longer frame.
+fn check_sent(client: usize, frame: &[u8], settings: &Settings) -> Result<(), Violation> {
+    let bytes = frame.len() - size_of::<i32>();
+    match settings.request_limit(client) {
+        Some(limit) if bytes > limit => {
+            let seen = format!("a client with a limit of {limit} bytes sends {bytes}");
+            Err(Rule::ClientFrames.violated(seen).client(client))
+        }
+        Some(_) | None => Ok(()),
+    }
+}
+
+fn check_refused(client: usize, bytes: usize, settings: &Settings) -> Result<(), Violation> {
+    match settings.request_limit(client) {
+        Some(limit) if bytes <= limit => {
+            let seen = format!("a client with a limit of {limit} bytes refuses {bytes}");
+            Err(Rule::ClientFrames.violated(seen).client(client))
+        }
+        Some(_) | None => Ok(()),
     }
 }
 

@@ -1,8 +1,8 @@
 //! A small tree that all clients change, and that each client follows with a cache.
 
 use super::{Machine, Outcome, READER, RecipeClient, WorkPhase};
-use crate::workload::recipe_client::single_request::deletion;
-use client_core::{ClientRequest, Create, CreateMode, CreateReply};
+use crate::workload::failing::single_request;
+use client_core::{ClientRequest, Create, CreateMode, CreateReply, MultiOp};
 use recipes::Cache;
 use sim_oracles::rule::Rule;
 use zk_types::Acl;
@@ -37,20 +37,28 @@ impl RecipeClient {
         let nodes = if depth == 0 { &TREE[..2] } else { &TREE[..] };
         let path = self.rng.pick(nodes).0.to_owned();
         let data = Some(self.token().into_bytes());
-        let request = match self.rng.below(if depth == 0 { 5 } else { 8 }) {
-            0 => ClientRequest::SetData {
-                path,
-                data,
-                version: None,
-            },
-            1 | 2 => deletion(&path),
-            _ => ClientRequest::Create(Create {
-                path,
-                data,
-                acl: Acl::open().to_vec(),
-                mode: CreateMode::Persistent,
-                reply: CreateReply::Path,
-            }),
+        let version = None;
+        let set = |path: &str| MultiOp::SetData {
+            path: path.to_owned(),
+            data: data.clone(),
+            version,
+        };
+        let create = MultiOp::Create(Create {
+            path: path.clone(),
+            data: data.clone(),
+            acl: Acl::open().to_vec(),
+            mode: CreateMode::Persistent,
+            reply: CreateReply::Path,
+        });
+        let change = set(&path);
+        let delete = MultiOp::Delete { path, version };
+        // A multi first changes the root, so no cache is complete before it has all the events.
+        let request = match self.rng.below(if depth == 0 { 7 } else { 10 }) {
+            0 => single_request(change),
+            1 | 2 => single_request(delete),
+            3 => ClientRequest::Multi(vec![set(TREE[0].0), delete, create]),
+            4 => ClientRequest::Multi(vec![set(TREE[0].0), create, delete]),
+            _ => single_request(create),
         };
         self.send(request);
     }
@@ -68,6 +76,17 @@ impl RecipeClient {
         let Some(Machine::Cache(cache)) = &self.machines[READER] else {
             return;
         };
+        if let Ok(nodes) = cache.nodes() {
+            let sum = nodes.fold(0, |sum, (_, node)| node.stat.mzxid.0.wrapping_add(sum));
+            let (changes, earlier) =
+                std::mem::replace(&mut self.cached_changes, (cache.changes(), sum));
+            Rule::ChangeCounted.checked();
+            // A new cache has no nodes, and counts from 0.
+            let is_new = (cache.changes(), sum) == (0, 0);
+            if !is_new && cache.changes() < changes + u64::from(sum != earlier) {
+                self.outcomes.push(Outcome::CacheChangedSilently);
+            }
+        }
         for (path, node) in cache.nodes().into_iter().flatten() {
             let zxid = node.stat.mzxid;
             match self.cached_mzxids.get_mut(path) {

@@ -28,7 +28,7 @@ impl Workload {
             };
             Rule::NothingLeft.checked();
             let count = replica.tree().ephemeral_count_of(client.session());
-            if count > 0 {
+            if count > client.recipe.as_ref().map_or(0, |it| it.znodes_in_use) {
                 let name = client_name(client.index);
                 let seen = format!("the recipe of {name} is over, but has left {count} znodes");
                 return Err(Rule::NothingLeft.violated(seen).client(client.index));

@@ -27,19 +27,19 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "servers send well-formed frames to clients"
             "every frame";
         ClientFrames G26 History "client frames"
-            "clients send well-formed frames"
+            "clients send well-formed frames within their size limit, and refuse no request that fits"
             "every frame";
         NoClientPanic G27 Safety "no client panic"
             "a client never panics"
             "every input";
         SingleCompletion G28 History "single completion"
-            "a request completes once"
-            "every completion";
+            "a request completes once, at the latest when its client ends"
+            "every completion, and the end of every client";
         FaithfulResult G29 History "faithful result"
-            "a client returns the server's answer to its caller"
+            "a client returns the server's answer to its caller, with every field"
             "every completion";
         LossCause G30 History "loss cause"
-            "a client reports a lost connection after a close, a change of its servers, or silence for two thirds of its timeout, and at no other time"
+            "a client reports a lost connection after a close, a change of its servers, or silence for two thirds of its timeout, and at no other time; exactly the writes that were sent and not answered get `ConnectionLoss`"
             "every `ConnectionLoss`, every established connection that a client drops, and its timer after every step";
         ClientPing G31 History "client ping"
             "a client pings within a third of its session timeout after its last request, even if that has no reply"
@@ -56,6 +56,12 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
         LeaseRenewed G35 History "lease renewed"
             "a client that relies on its session lease sends a sync when T/2 of it is left, or T/24 after the last reply"
             "every step of such a client without pending requests";
+        FaithfulRequest G36 History "faithful request"
+            "a client sends its caller's requests unchanged and in order, and presents its session, password and credentials on every connection"
+            "every request that a server answers; every handshake";
+        FaithfulEvent G37 History "faithful event"
+            "a client reports only the events and states that it has received, and each change of its state with one session event"
+            "every event and change of state";
     }
     Histories {
         IndependentSearch H0 History "independent search"
@@ -156,7 +162,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "a session gets the requested timeout, clamped to the limits; only delays between servers lengthen it; in an ensemble, it never changes"
             "every new session; misbehaving clients request any value";
         SessionPassword E10 History "session password"
-            "resuming a session requires its password, which does not follow from its ID"
+            "resuming a session requires its password, which does not follow from its ID and never changes"
             "every resumed session; misbehaving clients change one byte, or compute Apache's password";
         SessionResumed E11 History "session resumed"
             "a client can resume a session until its end is committed"
@@ -245,7 +251,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "watches and incomplete requests are within the memory pool after every step, no read fails for memory, and a client that reads its replies is disconnected only if it is a large consumer and the pool is nearly full"
             "runs in which misbehaving clients fill the pool";
         ReadOnlyMode C9 History "read-only mode"
-            "read-only mode begins after its delay, serves only clients that ask for it, and rejects writes and syncs"
+            "read-only mode begins after its delay, only on a server that has its data, serves only clients that ask for it, and rejects writes and syncs"
             "every read-only session, and each of its writes";
     }
     Access {
@@ -391,6 +397,9 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
         UnmigratedData M7 Safety "unmigrated data"
             "a server that has `migrate.from` and its own data stops serving if the old ensemble has had no cutover"
             "every tick of a run that tries the new ensemble out, once the network has been whole for twice `initLimit` and `syncLimit`";
+        ActivityForwarded M8 Safety "activity forwarded"
+            "a migrating server reports exactly its active sessions to Apache, each with its timeout"
+            "every answer to a ping of Apache's leader: the requests up to half a tick before the previous ping";
     }
     Recipes {
         MutualExclusion R1 Safety "mutual exclusion"
@@ -442,14 +451,20 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "one put queues at most one item"
             "every acknowledgement: no two items have the same data";
         NothingLeft R17 Safety "nothing left"
-            "a client that has left a lock, semaphore, group or barrier owns none of its znodes"
-            "the end of every such recipe, against a server that has applied all commits";
+            "a recipe that has ended leaves no ephemeral znode"
+            "the end of every recipe, against a server that has applied all commits";
         NoLostWakeUp R18 Safety "no lost wake-up"
             "a recipe that waits has a request or a watch that can wake it"
             "every turn of every recipe, also under faults";
         CurrentCache R19 Safety "current cache"
             "a cache that has nothing left to read equals the tree at the last zxid that its client has seen"
             "every step of a connected client, also under faults";
+        JustifiedFailure R20 Safety "justified failure"
+            "no recipe fails because of a lost connection, overload or a lost race"
+            "the end of every recipe, unless its session has had another error";
+        ChangeCounted R21 Safety "change counted"
+            "a cache counts each change, because that count wakes its readers"
+            "every turn of a client with a cache";
     }
     Operator {
         RequestedMembers O1 Safety "requested members"
@@ -494,6 +509,9 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
         RefusedRestore O14 Liveness "refused restore"
             "a restore that is refused for memory or an ephemeral parent has that cause"
             "every such refusal";
+        Listing O15 History "listing"
+            "`dump`, `wchc` and `wchp` list each ephemeral znode or data watch once"
+            "a monitor's queries, against the server's tables";
     }
     Console {
         TruthfulView V1 Safety "truthful view"

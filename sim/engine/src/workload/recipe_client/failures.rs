@@ -1,0 +1,76 @@
+//! Checks that a recipe fails only with a cause. The simulated application simply starts again, so
+//! progress alone would not show a recipe that gives up over a lost reply or a lost race.
+
+use super::{Machine, Outcome, RecipeClient};
+use client_core::{ClientError, ErrorCode, PartError, Response};
+use recipes::{Attendance, Delivery, Seat, Standing, Sum, Tenure};
+use sim_oracles::rule::Rule;
+
+/// Whether every recipe must get over this error.
+fn is_routine(error: ClientError) -> bool {
+    matches!(
+        error,
+        ClientError::ConnectionLoss
+            | ClientError::TooManyRequests { .. }
+            | ClientError::Server(
+                ErrorCode::ThrottledOp
+                    | ErrorCode::SessionMoved
+                    | ErrorCode::NoNode
+                    | ErrorCode::NodeExists
+                    | ErrorCode::BadVersion
+                    | ErrorCode::RuntimeInconsistency
+            )
+    )
+}
+
+pub(super) fn is_fatal(result: &Result<Response, ClientError>) -> bool {
+    match result {
+        Ok(Response::Multi(parts)) => parts.iter().any(|part| {
+            matches!(part, Err(PartError::Failed(code)) if !is_routine(ClientError::Server(*code)))
+        }),
+        Ok(_) => false,
+        Err(error) => !is_routine(*error),
+    }
+}
+
+impl Machine {
+    fn failure(&self) -> Option<ClientError> {
+        macro_rules! failure {
+            ($state:expr, $failed:path) => {
+                if let $failed(error) = $state {
+                    Some(error)
+                } else {
+                    None
+                }
+            };
+        }
+        match self {
+            Machine::Contender(machine, _) => failure!(machine.standing(), Standing::Failed),
+            Machine::Lease(machine) => failure!(machine.tenure(), Tenure::Failed),
+            Machine::Producer(machine, _) => machine.outcome()?.as_ref().err().copied(),
+            Machine::Consumer(machine) => failure!(machine.delivery(), Delivery::Failed),
+            Machine::Presence(machine) | Machine::BarrierOwner(machine, _) => {
+                failure!(machine.seat(), Seat::Failed)
+            }
+            Machine::Cache(machine) => machine.failure(),
+            Machine::Gate(machine) => machine.outcome()?.err(),
+            Machine::Participant(machine) => failure!(machine.attendance(), Attendance::Failed),
+            Machine::Addition(machine) => failure!(machine.sum()?, Sum::Failed),
+            Machine::SingleRequest(_) => None,
+        }
+    }
+}
+
+impl RecipeClient {
+    /// `machine` is over.
+    pub(super) fn check_failure(&mut self, machine: &Machine) {
+        Rule::JustifiedFailure.checked();
+        if let Some(error) = machine.failure()
+            && is_routine(error)
+            && !self.has_had_fatal_error
+            && !(self.has_abandoned_put && matches!(machine, Machine::Producer(..)))
+        {
+            self.outcomes.push(Outcome::FailedNeedlessly(error));
+        }
+    }
+}
