@@ -25,6 +25,14 @@ pub(crate) enum Event {
     SendWitnesses,
     /// Every client sends several requests at once.
     SendBurst,
+    /// The clients create a znode of this size, or delete it.
+    Swell(Option<usize>),
+    /// A client sends requests for this znode.
+    SendAimed(usize, Aim, Box<str>),
+    /// The nemesis looks at the leader's timers.
+    FollowTimers,
+    /// A client with watches may leave its server for a while.
+    BeginAbsence,
     ScriptedOp,
     ScriptedFault,
     DrawFault,
@@ -44,6 +52,8 @@ pub(crate) enum Event {
     /// A timer of the operator may be due.
     Operator,
     Console,
+    /// A monitoring system sends four-letter words.
+    Monitor,
 }
 
 impl Named for Event {
@@ -58,16 +68,21 @@ impl Named for Event {
             | Event::ChangeAddresses
             | Event::Suggest
             | Event::SendProbes
+            | Event::FollowTimers
+            | Event::BeginAbsence
             | Event::ScriptedFault => 0,
             Event::DrawRequests(_)
             | Event::SendWitnesses
             | Event::SendBurst
+            | Event::Swell(_)
+            | Event::SendAimed(..)
             | Event::ScriptedOp => 1,
             Event::Heal(_) => 2,
             Event::CheckPhase => 3,
             Event::CheckAvailability => 4,
             Event::Operator => 20,
             Event::Console => 25,
+            Event::Monitor => 26,
             Event::Host(index, _, event) => {
                 let event = match event {
                     HostEvent::Run => 0,
@@ -95,6 +110,24 @@ impl Named for Event {
             Event::Migration(_) => 7 << 60,
         }
     }
+}
+
+/// What aimed requests do to a znode and its child.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Aim {
+    /// Make one of them due at the leader's next scan.
+    Doom,
+    /// Make one of them an ephemeral znode of the client.
+    Own,
+    /// Create both.
+    Fill,
+    Change,
+    /// Create and delete another child many times.
+    Churn,
+    /// Set every kind of watch.
+    Watch,
+    /// Check or remove some kinds of watch.
+    Unwatch,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

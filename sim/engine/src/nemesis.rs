@@ -8,9 +8,12 @@
     reason = "each module handles one family of faults"
 )]
 
+mod absences;
 mod aimed;
 mod clients;
 mod crowd;
+mod cuts;
+mod damage;
 mod degraded;
 mod disks;
 mod draw;
@@ -24,6 +27,9 @@ mod network;
 mod processes;
 mod recoveries;
 mod sessions;
+mod sizes;
+mod terms;
+mod timers;
 
 use self::draw::Draw;
 pub(crate) use self::edges::Edge;
@@ -45,13 +51,19 @@ pub(crate) struct Nemesis {
     suggestion_rng: Rng,
     address_rng: Rng,
     aiming_rng: Rng,
+    timer_rng: Rng,
+    absence_rng: Rng,
+    meetings: timers::Meetings,
     aimed_faults: u32,
     edge_faults: u32,
     session_faults: u32,
+    size_faults: u32,
+    cuts: cuts::Cuts,
     /// Whether the first fault waits until the ensemble serves. Otherwise it may hit the bootstrap.
     awaits_service: bool,
     /// `None` until the faults of the profile `degraded` have begun.
     degradation: Option<degraded::Plan>,
+    failing_terms: Option<terms::FailingTerms>,
 }
 
 impl Nemesis {
@@ -61,17 +73,24 @@ impl Nemesis {
             suggestion_rng: Rng::new(seed, Stream::Nemesis, 2),
             address_rng: Rng::new(seed, Stream::Nemesis, 0xdea),
             aiming_rng: Rng::new(seed, Stream::Nemesis, 3),
+            timer_rng: Rng::new(seed, Stream::Nemesis, 0x71e),
+            absence_rng: Rng::new(seed, Stream::Nemesis, 0xab5),
+            meetings: timers::Meetings::default(),
             aimed_faults: 0,
             edge_faults: 0,
             session_faults: 0,
+            size_faults: 0,
+            cuts: cuts::Cuts::default(),
             awaits_service: false,
             degradation: None,
+            failing_terms: None,
         }
     }
 
     pub(crate) fn begin(&mut self, env: &mut Environment) {
         let settings = &env.settings;
         self.awaits_service = self.rng.percent(80);
+        env.net.bursts = (settings.frame_cuts_percent > 0).then(Default::default);
         if !settings.faults.is_empty() || settings.has_load() {
             env.queue
                 .at(self.rng.below(settings.tick), Event::DrawFault);
@@ -79,6 +98,15 @@ impl Nemesis {
         if settings.deployment.layout != Layout::Plain {
             env.queue
                 .at(settings.faults_end / 10, Event::ChangeAddresses);
+        }
+        if let Some((time, storm)) = clients::slow_readers(&mut self.absence_rng, settings) {
+            env.queue.at(time, Event::FollowUp(Box::new(storm)));
+        }
+        if settings.meets_timers {
+            env.queue.at(settings.tick / 2, Event::FollowTimers);
+        }
+        if settings.has_absences {
+            env.queue.at(settings.tick, Event::BeginAbsence);
         }
         if let Some(interval) = settings.adversary {
             env.queue.at(interval, Event::Suggest);
@@ -107,6 +135,9 @@ impl Nemesis {
         }
         let faults = match kind.family() {
             Family::Processes => processes::draw(kind, draw),
+            Family::Network if kind == FaultKind::FailingTerms => {
+                terms::begin(&mut self.failing_terms, draw)
+            }
             Family::Network => network::draw(kind, draw),
             Family::Disks => disks::draw(kind, draw)?,
             Family::Mistakes => Some(mistakes::draw(kind, draw)),

@@ -2,6 +2,7 @@
 //! value names its writer.
 
 mod actor;
+mod aimed;
 pub(crate) mod client;
 mod contention;
 mod failing;
@@ -10,6 +11,7 @@ pub(crate) mod hostile;
 mod known;
 pub(crate) mod load;
 pub(crate) mod misbehaving;
+mod monitor;
 mod patterns;
 pub(crate) mod probe;
 pub(crate) mod raw;
@@ -18,6 +20,7 @@ pub(crate) mod recipe_workload;
 
 pub(crate) use self::actor::Workload;
 pub(crate) use self::known::Known;
+use crate::event::Aim;
 use crate::nemesis::weighted_index;
 use client_core::{AddWatchMode, ClientRequest, Create, CreateMode, CreateReply, MultiOp, Watcher};
 use sim_core::internal::Rng;
@@ -39,6 +42,7 @@ pub(crate) fn next(
         weights,
         known,
         tag: format!("c{}.{count}", client + 1),
+        target: None,
     };
     if draw.rng.percent(weights.recipes.percent) {
         return draw.pattern().into_iter().map(Ask::Request).collect();
@@ -79,6 +83,25 @@ pub(crate) fn next(
     requests.into_iter().map(Ask::Request).collect()
 }
 
+/// As [`next`], for one znode and its child.
+pub(crate) fn aimed(
+    rng: &mut Rng,
+    weights: &WorkWeights,
+    known: &Known,
+    client: usize,
+    count: u64,
+    (aim, path): (Aim, &str),
+) -> Vec<Ask> {
+    let mut draw = Draw {
+        rng,
+        weights,
+        known,
+        tag: format!("c{}.{count}", client + 1),
+        target: Some(path),
+    };
+    draw.aimed(aim)
+}
+
 /// A sync, a read and a write, which show whether a server has a stale state or has lost a write.
 /// The write comes first in half of the cases, because a request that hangs holds up the others.
 pub(crate) fn witness(rng: &mut Rng, client: usize, count: u64) -> Vec<Ask> {
@@ -102,11 +125,19 @@ struct Draw<'d> {
     weights: &'d WorkWeights,
     known: &'d Known,
     tag: String,
+    /// Takes the place of the hot paths.
+    target: Option<&'d str>,
 }
 
 impl Draw<'_> {
     fn top_level_path(&mut self) -> String {
-        format!("/k{}", self.rng.index(self.weights.paths))
+        if let Some(path) = self.target {
+            return path.to_owned();
+        }
+        let index = self.rng.index(self.weights.paths);
+        let is_padded = index > 0 && index + 1 == self.weights.paths;
+        let padding = usize::from(is_padded) * self.weights.name_padding;
+        format!("/k{index}{:x<padding$}", "")
     }
 
     fn path(&mut self) -> String {

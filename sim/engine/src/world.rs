@@ -12,6 +12,8 @@ mod idle;
 mod in_progress;
 pub(crate) mod sampling;
 mod session_steps;
+mod sizes;
+mod swelling;
 
 use self::director::Director;
 use crate::console;
@@ -68,6 +70,7 @@ pub(crate) struct World {
     positions: Vec<Option<edges::Position>>,
     /// By client, as of the last event.
     session_steps: Vec<Option<SessionStep>>,
+    sizes: sizes::Sizes,
 }
 
 /// Borrows a [`Handle`], and leaves the actors free to be borrowed too.
@@ -131,6 +134,7 @@ impl World {
             workload: Workload::new(&mut env),
             env,
             nemesis: Nemesis::new(seed),
+            sizes: sizes::Sizes::new(seed),
             injector: Injector::default(),
             migration,
             ops: Log::default(),
@@ -192,6 +196,9 @@ impl World {
         self.schedule_first_actions();
         if self.env.settings.degraded.is_some() {
             self.env.queue.at(1, Event::CheckAvailability);
+        }
+        if self.env.settings.has_monitor {
+            self.env.queue.at(self.env.settings.tick, Event::Monitor);
         }
         if self.env.settings.has_console {
             self.env.queue.at(self.env.settings.tick, Event::Console);
@@ -256,7 +263,15 @@ impl World {
             Event::ScriptedOp => self.play_scripted_op()?,
             Event::ScriptedFault => self.play_scripted_fault()?,
             Event::SendWitnesses => self.send_witnesses()?,
+            Event::Swell(bytes) => self.swell(bytes)?,
             Event::SendBurst => self.send_burst()?,
+            Event::SendAimed(client, aim, ref path) => self.send_aimed(client, aim, path)?,
+            Event::FollowTimers => {
+                (self.nemesis).follow_timers(&self.workload.clients, lend!(self))
+            }
+            Event::BeginAbsence => {
+                (self.nemesis).begin_absence(&self.workload.clients, lend!(self))
+            }
             Event::DrawFault => self.draw_fault()?,
             Event::FollowUp(ref fault) => {
                 self.inject(fault, None)?;
@@ -268,6 +283,7 @@ impl World {
             Event::SendProbes => self.workload.probes.schedule(&mut self.env),
             Event::ChangeAddresses => self.nemesis.change_addresses(lend!(self)),
             Event::Suggest => self.nemesis.suggest_leader(lend!(self)),
+            Event::Monitor => self.workload.monitor.poll(lend!(self)),
             Event::Console => {
                 let sessions: Vec<_> = self
                     .workload
@@ -284,6 +300,11 @@ impl World {
         self.flush()?;
         if !self.env.settings.session_targets.is_empty() && self.draws_faults() {
             self.follow_sessions();
+        }
+        if let Some(bursts) = &mut self.env.net.bursts {
+            for boundary in bursts.take_boundaries() {
+                self.nemesis.cut_between_frames(boundary, lend!(self));
+            }
         }
         if self.profile == Profile::Recipes {
             self.workload.check_recipes(now, &self.ensemble)?;
@@ -438,6 +459,7 @@ impl World {
         self.injector.heal_all(lend!(self));
         self.workload.heal(&mut self.env);
         self.env.net.stop_faults();
+        self.env.net.bursts = None;
         self.ensemble.heal(&mut self.env);
         if let Some(migration) = &mut self.migration {
             migration.heal(lend!(self));

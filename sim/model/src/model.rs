@@ -128,11 +128,12 @@ impl Node {
     }
 
     /// Whether the leader may delete it at this wall-clock time, provided that it has no children.
-    pub fn is_due(&self, now_ms: i64) -> bool {
+    pub fn is_due(&self, now_ms: i64, never_used_ms: Option<i64>) -> bool {
+        let is_older = |ms| now_ms.saturating_sub(self.mtime) > ms;
         match self.mortality {
             Mortality::Never => false,
-            Mortality::Emptied => self.creations > 0,
-            Mortality::After(ttl_ms) => now_ms.saturating_sub(self.mtime) > ttl_ms,
+            Mortality::Emptied => self.creations > 0 || never_used_ms.is_some_and(is_older),
+            Mortality::After(ttl_ms) => is_older(ttl_ms),
         }
     }
 }
@@ -179,6 +180,8 @@ pub struct Model {
     /// The zxids at which the number of open sessions changed, and that number.
     session_counts: Vec<(u64, usize)>,
     pub closed: BTreeSet<i64>,
+    /// The age at which a container that never had a child may be deleted.
+    pub never_used_ms: Option<i64>,
     /// The effects of the transaction that is being applied.
     effects: Vec<Effect>,
 }
@@ -197,6 +200,7 @@ impl Model {
             sessions: BTreeMap::new(),
             session_counts: vec![(0, 0)],
             closed: BTreeSet::new(),
+            never_used_ms: None,
             effects: Vec::new(),
         };
         for path in BUILT_IN {
@@ -324,7 +328,7 @@ impl Model {
                 })?;
             }
             Change::Reap { path } => {
-                if !existing(self.node(path), path)?.is_due(time) {
+                if !existing(self.node(path), path)?.is_due(time, self.never_used_ms) {
                     return Err(Impossible(format!("{path} is deleted before it is due")));
                 }
                 self.delete(zxid, path)?;

@@ -68,11 +68,13 @@ pub(crate) struct Replay<'l> {
 
 impl<'l> Replay<'l> {
     pub(crate) fn new(ledger: &'l Ledger, writes: &'l Writes<'l>, locality: Locality) -> Self {
+        let mut last = Model::new(ledger.root_age);
+        last.never_used_ms = ledger.never_used_ms;
         Replay {
             timeline: Timeline {
                 moments: Vec::with_capacity(ledger.entries().len()),
                 epochs: Vec::new(),
-                last: Model::new(ledger.root_age),
+                last,
                 before_abort: None,
                 root_age: ledger.root_age,
                 locality,

@@ -196,7 +196,7 @@ faults! {
         Load = "load" { first: Client, "to" last: Client, kind: LoadKind, count: Number<u16> }
         /// Resets the connections of these clients, and freezes the clients.
         Disconnect = "disconnect" { first: Client, "to" last: Client, "for" duration: Time }
-        /// Sends a server N silent sessions, watchers of one znode, or pipelined requests.
+        /// Sends a server N silent sessions, watchers of one znode, pipelined requests, or slow readers.
         Storm = "storm" { server: Server, kind: StormKind, count: Number<u32> }
         /// Connects a client that uses a session twice or after closing it, and sometimes one that is ahead of the servers.
         MisbehavingClient = "misbehaving client" { "key" key: Number<u64> }
@@ -265,6 +265,7 @@ fault_kinds! {
         Partition = "partition", 8, 2;
         OneWay = "one-way partition", 6, 2;
         IsolateLeader = "leader isolated", 10, 2;
+        FailingTerms = "failing terms", 5, 3;
         IsolatePort = "port isolated", 6, 2;
         IsolateClients = "clients isolated", 3, 1;
         Clog = "clog", 3, 1;

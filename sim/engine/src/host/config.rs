@@ -50,6 +50,7 @@ pub(super) fn config(index: usize, settings: &Settings) -> Config {
         },
         reaper: ReaperRules {
             interval: Duration::from_micros(settings.reaper_interval()),
+            never_used: (settings.never_used_ms).map(|ms| Duration::from_millis(ms.unsigned_abs())),
             ..ReaperRules::default()
         },
         reconfig: if settings.reconfigures {

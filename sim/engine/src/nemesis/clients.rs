@@ -8,7 +8,8 @@ use crate::handle::Handle;
 use crate::host::context;
 use crate::workload::Workload;
 use crate::workload::client::SimClient;
-use sim_core::internal::{Micros, Port, Side};
+use crate::workload::misbehaving::SMALL_POOL_BYTES;
+use sim_core::internal::{Micros, Port, Rng, Side};
 use sim_oracles::violation::Violation;
 use sim_script::fault::{Fault, FaultKind, StormKind};
 use sim_script::settings::Settings;
@@ -27,7 +28,7 @@ pub(super) fn draw(
             .map(|key| Fault::MisbehavingClient { key })
             .collect(),
         FaultKind::MalformedTraffic => seeds
-            .take(3)
+            .take(if settings.focus.is_empty() { 3 } else { 12 })
             .map(|key| Fault::MalformedTraffic { key })
             .collect(),
         FaultKind::ClientPause => {
@@ -66,6 +67,25 @@ pub(super) fn draw(
         FaultKind::WatchAvalanche => vec![storm(StormKind::Watches, draw)],
         FaultKind::Pipeline => vec![storm(StormKind::Pipeline, draw)],
         _ => unreachable!("no arm draws `{}`", kind.name()),
+    })
+}
+
+/// A storm that fills the memory for replies, and its time. Few runs have so little memory, so each
+/// of those gets one.
+pub(super) fn slow_readers(rng: &mut Rng, settings: &Settings) -> Option<(Micros, Fault)> {
+    let limit = settings.client_memory_limit(0)?;
+    let is_possible =
+        !settings.faults.is_empty() && !settings.requires_auth && !settings.has_load();
+    (is_possible && limit <= SMALL_POOL_BYTES).then(|| {
+        let storm = Fault::Storm {
+            kind: StormKind::Readers,
+            server: rng.index(settings.servers),
+            count: rng.pick(&[8, 12]),
+        };
+        (
+            rng.range(settings.tick, settings.tick.max(settings.faults_end / 2)),
+            storm,
+        )
     })
 }
 

@@ -1,6 +1,7 @@
 //! Draws the arguments that many faults share: targets, durations and crashes.
 
 use crate::ensemble::Ensemble;
+use crate::event::{Aim, Event};
 use crate::handle::Handle;
 use crate::net::Net;
 use sim_core::internal::{Micros, Rng, Survival};
@@ -18,6 +19,7 @@ pub(super) struct Draw<'d> {
     pub(super) net: &'d Net,
     /// Faults to inject later, with their delays.
     pub(super) follow_ups: Vec<(Micros, Fault)>,
+    requests: Vec<(Micros, Event)>,
 }
 
 impl<'d> Draw<'d> {
@@ -28,6 +30,7 @@ impl<'d> Draw<'d> {
             ensemble: cx.ensemble,
             net: &cx.env.net,
             follow_ups: Vec::new(),
+            requests: Vec::new(),
         }
     }
 
@@ -35,6 +38,25 @@ impl<'d> Draw<'d> {
     pub(super) fn later(&mut self, delay: Range<Micros>, fault: Fault) {
         let delay = self.rng.range(delay.start, delay.end).max(1);
         self.follow_ups.push((delay, fault));
+    }
+
+    /// Lets a client send requests for a znode after a delay in this range.
+    pub(super) fn send(&mut self, delay: Range<Micros>, client: usize, aim: Aim, path: &str) {
+        let delay = self.rng.range(delay.start, delay.end).max(1);
+        let event = Event::SendAimed(client, aim, path.into());
+        self.requests.push((delay, event));
+    }
+
+    /// The later faults and requests, with their delays.
+    pub(super) fn take_events(&mut self) -> impl Iterator<Item = (Micros, Event)> + use<> {
+        let faults = std::mem::take(&mut self.follow_ups).into_iter();
+        let faults = faults.map(|(delay, fault)| (delay, Event::FollowUp(Box::new(fault))));
+        faults.chain(std::mem::take(&mut self.requests))
+    }
+
+    /// About the longest that a write takes without faults.
+    pub(super) fn commit_time(&self) -> Micros {
+        4 * self.settings.net.latency_max + self.settings.disk.sync.1
     }
 
     pub(super) fn server(&mut self) -> usize {

@@ -5,6 +5,7 @@
 mod limits;
 
 use self::limits::LimitTest;
+pub(crate) use self::limits::SMALL_POOL_BYTES;
 use super::raw::{Message, RawConnection, Session};
 use crate::event::Event;
 use crate::host::Context;
@@ -42,6 +43,8 @@ enum Behaviour {
     },
     /// Pipelines this many requests.
     Pipeline(u32),
+    /// Asks for large replies, and does not read them for a while.
+    SlowReader,
     /// Writes at about the time when its session expires.
     LateWriter,
     /// Has seen a later zxid than any server, like a client that outlived a rebuilt ensemble.
@@ -134,6 +137,7 @@ impl MisbehavingClients {
                     is_last: nth == clients,
                 },
                 StormKind::Pipeline => Behaviour::Pipeline(count),
+                StormKind::Readers => Behaviour::SlowReader,
             };
             let rng = Rng::new(storm, Stream::Action, 2);
             self.dial(server, behaviour, Session::default(), rng, net);
@@ -198,7 +202,7 @@ impl MisbehavingClients {
         Ok(())
     }
 
-    /// Sends a delayed write.
+    /// Sends a delayed write, or resumes reading.
     pub(crate) fn on_pause_end(
         &mut self,
         conn: ConnNumber,
@@ -211,6 +215,9 @@ impl MisbehavingClients {
             ..
         }) = self.clients.get_mut(&conn)
         {
+            if *behaviour == Behaviour::SlowReader {
+                return cx.net.set_reading(conn, Side::Dialler, true);
+            }
             let path = if let Behaviour::Watcher { storm, .. } = *behaviour {
                 storm_path(storm)
             } else {
@@ -267,6 +274,12 @@ impl MisbehavingClients {
         match client.behaviour {
             Behaviour::Watcher { is_last: true, .. } => {
                 cx.queue.after(cx.settings.tick, Event::Misbehaving(conn));
+            }
+            Behaviour::SlowReader => {
+                cx.net.set_reading(conn, Side::Dialler, false);
+                // Servers disconnect those that read nothing for a tick while others wait.
+                let pause = cx.settings.tick * (1 + conn as u64 % 8) / 4;
+                cx.queue.after(pause, Event::Misbehaving(conn));
             }
             Behaviour::LateWriter => {
                 let timeout = u64::from(session.timeout_ms.unsigned_abs()) * 1_000;
@@ -343,6 +356,7 @@ impl Behaviour {
                     }
                 })
                 .collect(),
+            Behaviour::SlowReader => limits::large_reads(settings),
             Behaviour::NewOwner(_) => vec![write(1, PERSISTENT)],
             Behaviour::Ahead => vec![exists("/", false)],
             Behaviour::Limit(test) => test.requests(&format!("/raw-{conn}"), settings),

@@ -12,6 +12,9 @@ use sim_script::scenario::creator;
 use sim_script::settings::patterns::Pattern;
 use zk_types::{Acl, Perms};
 
+/// One such name makes a list of children long enough for servers to cache it.
+const LONG_NAME_BYTES: usize = 2 << 10;
+
 pub(super) fn persistent(path: impl Into<String>) -> ClientRequest {
     create(path.into(), CreateMode::Persistent, None)
 }
@@ -197,12 +200,15 @@ impl Draw<'_> {
                 vec![persistent(parent), ClientRequest::Multi(creates)]
             }
             1 => {
-                let name = self.rng.below(4_000);
+                let name = match self.rng.percent(40) {
+                    true => "x".repeat(LONG_NAME_BYTES),
+                    false => self.rng.below(4_000).to_string(),
+                };
                 let data = self.data();
                 let child = node(format!("/wide/k{name}"), CreateMode::Persistent, data);
                 vec![persistent(parent), ClientRequest::Create(child)]
             }
-            2 => vec![get_children(parent, None)],
+            2 => vec![get_children(parent, None); 2],
             3 => match self.known.first_child(&parent) {
                 Some(first) => vec![delete(format!("{parent}/{first}"), None)],
                 None => vec![get_children(parent, None)],
@@ -291,9 +297,11 @@ impl Draw<'_> {
         }
     }
 
-    /// Sets or removes the quota of a top-level znode.
+    /// Sets or removes the quota of the top-level znode at or above `path`. ZooKeeper's tools refuse
+    /// to nest quotas.
     pub(super) fn quota_of(&mut self, path: &str) -> ClientRequest {
-        let quota = format!("/zookeeper/quota{path}");
+        let name = path.split('/').nth(1).expect("a path is absolute");
+        let quota = format!("/zookeeper/quota/{name}");
         let part = |path: String, data: &str| {
             let data = Some(data.as_bytes().to_vec());
             MultiOp::Create(node(path, CreateMode::Persistent, data))
@@ -309,8 +317,13 @@ impl Draw<'_> {
                 deletion(quota),
             ]);
         }
-        let kind = self.rng.pick(&["count", "countHardLimit"]);
-        let limits = format!("{kind}={},bytes=-1", self.rng.below(20));
+        // Most values have about five bytes, so usage often meets these limits exactly.
+        let limits = match self.rng.below(4) {
+            0 => format!("count={},bytes=-1", self.rng.below(20)),
+            1 => format!("countHardLimit={},bytes=-1", self.rng.below(20)),
+            2 => format!("count=-1,bytes={}", self.rng.below(25)),
+            _ => format!("count=-1,byteHardLimit={}", self.rng.below(25)),
+        };
         ClientRequest::Multi(vec![
             part(quota.clone(), ""),
             part(format!("{quota}/zookeeper_limits"), &limits),

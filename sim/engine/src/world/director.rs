@@ -2,6 +2,7 @@
 //! replayed from a script.
 
 use super::{Event, Handle, World, lend};
+use crate::event::Aim;
 use crate::host::context;
 use crate::playback::Awaited;
 use sim_core::internal::Rng;
@@ -43,6 +44,7 @@ impl World {
                     self.env.queue.after(pause, Event::DrawRequests(index));
                 }
                 self.nemesis.begin(&mut self.env);
+                self.schedule_swelling();
                 if let Some(every) = self.env.settings.probes {
                     self.env.queue.at(every, Event::SendProbes);
                 }
@@ -61,6 +63,10 @@ impl World {
             while let Some(ask) = self.workload.next_recipe_request(index) {
                 bound.step();
                 self.submit(index, ask)?;
+                if self.env.injects_faults() {
+                    let client = &self.workload.clients[index];
+                    self.nemesis.interrupt_request(client, lend!(self));
+                }
             }
             let pause = self.workload.clients[index].draw_pause(now, self.env.settings.think_time);
             self.env.queue.after(pause, Event::DrawRequests(index));
@@ -73,6 +79,7 @@ impl World {
         let pause = client.draw_pause(now, self.env.settings.think_time);
         self.env.queue.after(pause, Event::DrawRequests(index));
         for ask in client.draw(now, &self.env.settings) {
+            let ask = self.resize(index, ask);
             self.submit(index, ask)?;
         }
         Ok(())
@@ -110,8 +117,21 @@ impl World {
     pub(super) fn send_burst(&mut self) -> Result<(), Violation> {
         for client in 0..self.workload.clients.len() {
             for ask in self.workload.clients[client].draw_burst(&self.env.settings) {
+                let ask = self.resize(client, ask);
                 self.submit(client, ask)?;
             }
+        }
+        Ok(())
+    }
+
+    pub(super) fn send_aimed(
+        &mut self,
+        client: usize,
+        aim: Aim,
+        path: &str,
+    ) -> Result<(), Violation> {
+        for ask in self.workload.clients[client].draw_aimed(aim, path, &self.env.settings) {
+            self.submit(client, ask)?;
         }
         Ok(())
     }

@@ -130,6 +130,8 @@ pub enum StormKind {
     Watches,
     /// One client sends many requests without waiting.
     Pipeline,
+    /// Many clients ask for large replies, and read them up to two ticks later.
+    Readers,
 }
 
 /// Work that takes a server several disk operations.

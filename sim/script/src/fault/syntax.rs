@@ -217,7 +217,7 @@ keywords! {
     IoFault = "ERROR",
     LieKind = "phantom-write|lying-sync|stale-image|old-backup",
     LoadKind = "LOAD",
-    StormKind = "silence|watches|pipeline",
+    StormKind = "silence|watches|pipeline|readers",
     Task = "snapshot|send|receive|install|reload|removal",
 }
 

@@ -92,7 +92,8 @@ fn example(knob: &str) -> String {
         "faults" => r#"[["process-crash",10]]"#,
         "targets" => r#"["bootstrap"]"#,
         "session_targets" => r#"["creation"]"#,
-        "watch_batch" => "2",
+        "watch_batch" | "never_used_ms" => "2",
+        "client_request_bytes" => "1024",
         "crowd" => r#"{"turn_work":256,"turn_time":2000}"#,
         "degraded" => r#"{"clients":[{"server":1,"timeout":4000000}]}"#,
         "migration" => r#"{"release":"V3_9","observers":0,"allows_all_words":true,"aborts":false}"#,
@@ -118,6 +119,7 @@ fn check_range(knob: &str, value: &Value) -> Parsed<()> {
     let (least, unit) = match knob {
         "tick" | "failover_timeout" => (1_000, " microseconds"),
         "scrub_interval" | "think_time" => (1, " microsecond"),
+        "client_request_bytes" => (1_024, ""),
         "servers" | "init_limit" | "sync_limit" | "backlog_bytes_max" | "chunk_bytes"
         | "counter_max" | "watch_batch" => (1, ""),
         _ => return Ok(()),

@@ -2,7 +2,9 @@
 //! of the draws from `rng`, including those in struct literals, matters: changing it changes every
 //! run.
 
+mod boundaries;
 mod clients;
+mod coincidences;
 mod crowd;
 mod defaults;
 mod degraded;
@@ -104,6 +106,8 @@ impl Settings {
         let mut settings = Settings::draw_profile(seed, profile);
         if !settings.neighbours {
             settings.add_surroundings(seed, profile);
+            settings.add_boundaries(seed);
+            settings.add_coincidences(seed, profile);
         }
         settings
     }

@@ -10,6 +10,9 @@ use sim_script::policy::{ACL_ENTRIES_MAX, DATA_REPLY_BYTES, IDENTITIES_MAX};
 use sim_script::settings::Settings;
 use sim_script::settings::security::LARGE_REQUEST_BYTES;
 
+/// A few clients can fill the memory of a server with this limit.
+pub(crate) const SMALL_POOL_BYTES: usize = 2 << 20;
+
 const HUGE_BYTES: usize = 1_000_000;
 
 /// In a run with little memory, this many of the longest frames exceed the pool's room for watches
@@ -164,6 +167,26 @@ impl LimitTest {
         matches!(self, LimitTest::LongFrame | LimitTest::LongKeeperFrame)
             .then(|| read_of_length(settings.frame_bytes_max + 1, false).into_frame(2))
     }
+}
+
+/// Reads whose replies fill a socket, and then a tenth of a small memory. They repeat one
+/// znode, because the data may have little room.
+pub(super) fn large_reads(settings: &Settings) -> Vec<Message> {
+    const PATH: &str = "/raw-unread";
+    const DATA_BYTES: usize = 400;
+    let reply_bytes = settings
+        .client_memory_limit(0)
+        .unwrap_or(SMALL_POOL_BYTES)
+        .min(SMALL_POOL_BYTES)
+        / 20;
+    let read = || {
+        let part = |_| Message::new(opcode::GET_DATA).text(PATH).flag(false);
+        let parts = (0..reply_bytes / (DATA_BYTES + DATA_REPLY_BYTES)).map(part);
+        Message::of_parts(opcode::MULTI_READ, parts)
+    };
+    let reads = std::iter::repeat_with(read).take(2 + settings.net.socket_bytes / reply_bytes);
+    let created = create(PATH, &[b'x'; DATA_BYTES], PERSISTENT);
+    std::iter::once(created).chain(reads).collect()
 }
 
 fn huge_bytes(settings: &Settings) -> usize {

@@ -56,6 +56,20 @@ pub(crate) enum Layout {
 }
 
 impl RecipeKind {
+    /// Znodes that the recipe watches, or that are above those.
+    pub(crate) fn paths(self) -> &'static [&'static str] {
+        match self {
+            RecipeKind::Lock(_) | RecipeKind::Revocation | RecipeKind::ReadWrite => &[LOCK],
+            RecipeKind::Semaphore(..) => &[SEMAPHORE, "/recipes"],
+            RecipeKind::Queue => &[QUEUE, "/recipes/queue/entries", "/recipes/queue/taken"],
+            RecipeKind::Group => &[GROUP],
+            RecipeKind::Mirror(_) => &["/tree", "/tree/a"],
+            RecipeKind::Barrier => &[BARRIER],
+            RecipeKind::DoubleBarrier => &[DOUBLE_BARRIER],
+            RecipeKind::Counter(_) => &[COUNTER],
+        }
+    }
+
     pub(crate) fn draw(rng: &mut Rng) -> RecipeKind {
         let layouts = [Layout::Kazoo, Layout::Curator];
         match rng.below(18) {
@@ -94,6 +108,9 @@ impl RecipeClient {
     pub(crate) fn act(&mut self, work_phase: WorkPhase, session: SessionId, clients: usize) {
         self.last_checked = None;
         self.reap_finished();
+        if work_phase == WorkPhase::Busy && self.rng.percent(5) {
+            self.lose_patience();
+        }
         match self.kind {
             RecipeKind::Lock(claim) => self.use_lock(claim, work_phase),
             RecipeKind::ReadWrite => {
@@ -170,6 +187,24 @@ impl RecipeClient {
         &self.member_data
     }
 
+    /// An application may drop its call at any step, and the recipe must still clean up.
+    fn lose_patience(&mut self) {
+        match &mut self.machines[MAIN] {
+            Some(Machine::Producer(producer, _)) => {
+                self.has_abandoned_put = true;
+                producer.give_up();
+            }
+            Some(Machine::Addition(addition)) => addition.give_up(),
+            Some(Machine::Gate(gate)) => gate.give_up(),
+            Some(Machine::Presence(presence)) => presence.leave(),
+            Some(Machine::Contender(contender, _)) if contender.standing() == Standing::Waiting => {
+                contender.release();
+            }
+            Some(Machine::Lease(lease)) if lease.tenure() == Tenure::Waiting => lease.give_back(),
+            _ => {}
+        }
+    }
+
     fn is_leaving(&self) -> bool {
         match &self.machines[MAIN] {
             Some(Machine::Participant(one)) => one.attendance() == Attendance::Leaving,
@@ -191,7 +226,11 @@ impl RecipeClient {
                 data: Vec::new(),
                 acl: Acl::open().to_vec(),
             };
-            self.start(MAIN, Machine::Contender(Contender::new(place), claim));
+            let mut contender = Contender::new(place);
+            if self.rng.percent(50) {
+                contender = contender.in_container();
+            }
+            self.start(MAIN, Machine::Contender(contender, claim));
         }
     }
 
@@ -199,15 +238,9 @@ impl RecipeClient {
         let Some(Machine::Contender(contender, _)) = &mut self.machines[MAIN] else {
             return self.contend(claim, work_phase);
         };
-        let standing = contender.standing();
-        if matches!(standing, Standing::Held { .. }) && self.rng.percent(30) {
+        if matches!(contender.standing(), Standing::Held { .. }) && self.rng.percent(30) {
             contender.release();
             self.rounds_done += 1;
-        } else if standing == Standing::Waiting
-            && work_phase == WorkPhase::Busy
-            && self.rng.percent(2)
-        {
-            contender.release();
         }
     }
 
@@ -229,20 +262,20 @@ impl RecipeClient {
             }
             return;
         };
-        let tenure = lease.tenure();
-        if tenure == Tenure::Held && self.rng.percent(30) {
+        if lease.tenure() == Tenure::Held && self.rng.percent(30) {
             lease.give_back();
             self.rounds_done += 1;
-        } else if tenure == Tenure::Waiting && work_phase == WorkPhase::Busy && self.rng.percent(5)
-        {
-            lease.give_back();
         }
     }
 
     pub(super) fn put(&mut self, data: String) {
         let priority = u16::try_from(self.rng.below(3)).expect("small");
         let (token, acl) = (self.token(), Acl::open().to_vec());
-        let producer = Producer::new(QUEUE, priority, &token, data.clone().into_bytes(), acl);
+        let mut producer = Producer::new(QUEUE, priority, &token, data.clone().into_bytes(), acl);
+        if self.rng.percent(30) {
+            producer = producer.checking_delete();
+        }
+        self.has_abandoned_put = false;
         self.start(MAIN, Machine::Producer(producer, data));
     }
 
@@ -286,16 +319,15 @@ impl RecipeClient {
             }
             return;
         };
-        if work_phase != WorkPhase::Busy || presence.seat() != Seat::Present {
+        if work_phase != WorkPhase::Busy {
             return;
         }
         match self.rng.below(20) {
-            0 => presence.leave(),
             1 | 2 => {
                 self.member_data = format!("{token}-{}", self.rng.below(1_000));
                 presence.set_data(self.member_data.clone().into_bytes());
             }
-            3 if self.rng.percent(20) => {
+            3 => {
                 let member = self.rng.index(clients);
                 self.send(deletion(&format!("{GROUP}/member-{member}")));
             }

@@ -25,14 +25,26 @@ impl TreeHistory {
         for committed in ledger.entries().iter().skip(seen) {
             if let RecordBody::Txn(payload) = &committed.record.body
                 && let Ok(entry) = txn::read(payload)
-                && let Change::Create(Created { path, .. })
-                | Change::SetData { path, .. }
-                | Change::Delete { path } = &entry.change
-                && let Some(node) = TREE.iter().position(|(own, _)| *own == path.as_str())
             {
-                let exists = !matches!(entry.change, Change::Delete { .. });
-                self.changes[node].push((committed.record.zxid, exists));
+                self.record(committed.record.zxid, &entry.change);
             }
+        }
+    }
+
+    fn record(&mut self, zxid: Zxid, change: &Change) {
+        if let Change::Multi(parts) = change
+            && !parts.iter().any(|part| matches!(part, Change::Error(_)))
+        {
+            for part in parts {
+                self.record(zxid, part);
+            }
+        } else if let Change::Create(Created { path, .. })
+        | Change::SetData { path, .. }
+        | Change::Delete { path } = change
+            && let Some(node) = TREE.iter().position(|(own, _)| *own == path.as_str())
+        {
+            let exists = !matches!(change, Change::Delete { .. });
+            self.changes[node].push((zxid, exists));
         }
     }
 

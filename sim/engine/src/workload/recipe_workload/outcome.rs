@@ -61,7 +61,7 @@ impl Workload {
         } else {
             String::from_utf8_lossy(&data).parse().ok()
         };
-        let started: u64 = self.recipe_clients().map(RecipeClient::started).sum();
+        let started: u64 = self.recipe_clients().map(RecipeClient::additions).sum();
         let possible = highest..=started.cast_signed();
         let is_right = number.is_some_and(|number| possible.contains(&number));
         Rule::CounterValue.checked();

@@ -54,6 +54,7 @@ const MECHANISMS: &[Mechanism] = &[
         adjust: |_| {},
         patterns: &[],
     },
+    DIVERGING_HISTORIES, DIVERGING_HISTORIES,
     Mechanism {
         name: "reconfiguration",
         defaults_percent: 50,
@@ -162,9 +163,17 @@ const MECHANISMS: &[Mechanism] = &[
     Mechanism {
         name: "full disks",
         defaults_percent: 0,
-        faults: &[FilledVolume, IoErrors, PowerLoss, Wipe],
+        faults: &[FilledVolume, IoErrors, PowerLoss, Wipe, LostSegment, LostCopies],
         applies: |it| it.servers <= 3 && it.disk.volume.bytes.is_some(),
         adjust: |it| it.work.long = 10,
+        patterns: &[],
+    },
+    Mechanism {
+        name: "outgrown servers",
+        defaults_percent: 0,
+        faults: &[Reset, ProcessCrash, ClientPause, IsolateLeader, NameChanged],
+        applies: |it| it.voters() == 3 && it.sync_limit <= 3 && it.work.paths <= 4 && it.probes.is_none() && !it.has_chroots,
+        adjust: grow_and_shrink,
         patterns: &[],
     },
     Mechanism {
@@ -172,7 +181,7 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 60,
         faults: &[ClientReset, ClientCut, ReconnectHerd, IsolateClients, ProcessCrash, BackPressure, SlowPeer, WatchAvalanche],
         applies: |it| it.servers <= 3 && it.work.watch >= 12 && it.work.paths <= 5,
-        adjust: |_| {},
+        adjust: |it| it.has_absences = true,
         patterns: &[Pattern::Watching, Pattern::Election, Pattern::Access],
     },
     Mechanism {
@@ -180,7 +189,7 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 70,
         faults: &[ClientCut, SlowPeer, ProcessCrash],
         applies: |it| it.servers <= 3 && it.probes.is_none(),
-        adjust: |_| {},
+        adjust: |it| it.has_absences = true,
         patterns: &[Pattern::Subscription],
     },
     Mechanism {
@@ -222,7 +231,7 @@ const MECHANISMS: &[Mechanism] = &[
         name: "restored watches",
         defaults_percent: 0,
         applies: |it| it.work.watch >= 10 && (SESSION_STEPS.applies)(it),
-        adjust: |it| { aim_at(&[SessionStep::WatchRestoration], it); it.watch_batch = Some(1 + it.work.paths % 2); it.has_logins = true },
+        adjust: |it| { aim_at(&[SessionStep::WatchRestoration], it); it.watch_batch = Some(1 + it.work.paths % 2); it.has_logins = true; it.has_absences = true },
         patterns: &[Pattern::Watching, Pattern::Subscription, Pattern::Access],
         ..SESSION_STEPS
     },
@@ -275,11 +284,27 @@ const MECHANISMS: &[Mechanism] = &[
         patterns: &[Pattern::Access, Pattern::Quota],
     },
     Mechanism {
+        name: "impostors",
+        defaults_percent: 50,
+        faults: &[MalformedTraffic, MalformedTraffic, IsolateLeader, ProcessCrash],
+        applies: |it| (3..=4).contains(&it.servers) && it.peer_auth == PeerAuth::Off && it.probes.is_none(),
+        adjust: |_| {},
+        patterns: &[],
+    },
+    Mechanism {
         name: "limits",
         defaults_percent: 0,
         faults: &[Pipeline, SlowDisk, BackPressure, ReconnectHerd, SessionStorm, WatchAvalanche, ProcessCrash],
         applies: |it| it.probes.is_some() && (it.throttles.wait_max > 0 || it.connects_max > 0 || !it.memory_limits.is_empty()),
         adjust: |_| {},
+        patterns: &[],
+    },
+    Mechanism {
+        name: "data that swells",
+        defaults_percent: 0,
+        faults: &[ProcessCrash, Partition, IsolateLeader, Reset],
+        applies: |it| (3..=4).contains(&it.servers) && it.voters() >= 3 && it.probes.is_none() && !it.has_chroots && it.disk.volume.bytes.is_none(),
+        adjust: leave_no_room_to_swell,
         patterns: &[],
     },
     Mechanism {
@@ -295,7 +320,7 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 30,
         faults: &[SlowDisk, ProcessCrash, ClientPause, WallJump],
         applies: |it| it.servers == 1 && it.work.paths <= 6,
-        adjust: |_| {},
+        adjust: |it| (it.meets_timers, it.has_absences) = (true, true),
         patterns: &Pattern::ALL,
     },
     Mechanism {
@@ -351,6 +376,16 @@ const SESSION_STEPS: Mechanism = Mechanism {
 };
 
 #[rustfmt::skip]
+const DIVERGING_HISTORIES: Mechanism = Mechanism {
+    name: "diverging histories",
+    defaults_percent: 25,
+    faults: &[FailingTerms, FailingTerms, FailingTerms, CrashInRecovery, CrashAtFile, InterruptedReconfig, StalledDisk, PromiseLoss],
+    applies: |it| it.voters() >= 3 && it.tick >= 400_000 && it.probes.is_none(),
+    adjust: |it| it.strikes_edges = true,
+    patterns: &[],
+};
+
+#[rustfmt::skip]
 const HELD_TASKS: Mechanism = Mechanism {
     name: "held tasks",
     defaults_percent: 0,
@@ -391,6 +426,7 @@ fn contend(settings: &mut Settings) {
     // Other children would keep the contended znodes from being deleted.
     (work.create, work.sequential, work.multi) = (0, 0, 0);
     settings.pipeline_depth = 12;
+    settings.meets_timers = true;
     settings.think_time = settings.tick / 5;
     if !settings.has_defaults {
         settings.session_timeout.1 = settings.session_timeout.0;
@@ -412,6 +448,31 @@ fn lengthen_tasks(settings: &mut Settings) {
     settings.snapshot_txns = 8 + settings.snapshot_txns % 32;
     settings.window_bytes_max = settings.window_bytes_max.min(600);
     settings.segment_bytes = 4_096;
+    settings.faults_end = settings.faults_end.max(18 * settings.tick);
+}
+
+/// A few values decide the size of the data, so it passes the small server's limit in both
+/// directions.
+fn grow_and_shrink(settings: &mut Settings) {
+    settings.make_one_server_small(settings.tick);
+    let work = &mut settings.work;
+    (
+        work.recipes.percent,
+        work.sequential,
+        work.multi,
+        work.failing,
+    ) = (0, 0, 0, 0);
+    (work.set, work.delete, work.long) = (30, 15, 8);
+    settings.faults_end *= 2;
+    settings.think_time *= 2;
+}
+
+/// One server has far less memory than the others, but enough for the ordinary requests.
+fn leave_no_room_to_swell(settings: &mut Settings) {
+    let work = &mut settings.work;
+    (work.paths, work.long, work.sequential, work.recipes.percent) = (2, 0, 0, 0);
+    settings.memory_limits = vec![64_000; settings.servers];
+    settings.memory_limits[work.read as usize % settings.servers] = 16_000;
     settings.faults_end = settings.faults_end.max(18 * settings.tick);
 }
 

@@ -48,6 +48,20 @@ impl Settings {
         let spread = if rng.percent(30) { usual } else { 0 };
         let limit = |_| usual + rng.range(0, spread);
         self.memory_limits = (0..self.servers).map(limit).collect();
+        if rng.percent(30) && self.servers > 2 {
+            self.make_one_server_small(rng.next_u64());
+        }
+    }
+
+    /// A few long values outgrow one server, and the others can hold them.
+    pub(super) fn make_one_server_small(&mut self, key: u64) {
+        let rng = &mut Substream::Memory.rng(key);
+        self.memory_limits = vec![rng.range(40_000, 64_000); self.servers];
+        self.memory_limits[rng.index(self.servers)] = rng.range(7_000, 11_000);
+        // The memory for clients is at least 64 frames.
+        if rng.percent(50) {
+            self.frame_bytes_max = self.frame_bytes_max.min(16 << 10);
+        }
     }
 
     /// In some runs the zxid counter crosses 2³¹, or reaches the end of its epoch.
