@@ -18,11 +18,14 @@ pub enum Stream {
     Crash = 12,
     /// The delay between a burst of requests and its fault.
     Burst = 13,
+    /// Which values are resized to be near a limit.
+    Sizes = 17,
     /// The setup of a migration from Apache ZooKeeper, and the operator's choices during it.
     Migration = 20,
     Operator = 30,
     /// An operator who runs the `top` command and evicts sessions.
     Console = 35,
+    Monitor = 36,
 }
 
 impl From<Stream> for u8 {

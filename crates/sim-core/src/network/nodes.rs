@@ -70,6 +70,12 @@ impl Network {
             .count()
     }
 
+    /// The bytes that one end has sent, and the other has yet to receive.
+    pub fn bytes_in_flight(&self, conn: ConnNumber, sender: Side) -> usize {
+        let open = self.conns[conn].as_ref();
+        open.map_or(0, |open| open.directions[sender.index()].bytes)
+    }
+
     /// The key of a connection that is not gone.
     pub fn key(&self, conn: ConnNumber) -> Option<ConnKey> {
         Some(self.conns.get(conn)?.as_ref()?.key)

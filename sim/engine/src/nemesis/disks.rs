@@ -4,6 +4,7 @@
 //! whose loss recovery must detect. The fault budget limits data loss to what an ensemble must
 //! survive.
 
+use super::damage;
 use super::draw::Draw;
 use super::injector::{DAMAGED, DOWN, HealAfter, OVER_BUDGET, Possible, require};
 use super::loss::{Loss, loses_data, loss_of};
@@ -60,6 +61,7 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Result<Option<Vec<Fa
         | FaultKind::StalledDisk
         | FaultKind::StallAndReset
         | FaultKind::DiskError => draw.running_server(),
+        FaultKind::FilledVolume => Some(damage::server_to_fill(draw)),
         _ => Some(draw.server()),
     };
     let Some(server) = server else {
@@ -101,12 +103,7 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Result<Option<Vec<Fa
             duration: draw.duration(),
             crash: None,
         },
-        FaultKind::FilledVolume => Fault::FillDisk {
-            server,
-            free: draw.log_uniform(64, draw.settings.segment_bytes * 4),
-            duration: draw.duration() * 3,
-            crash: None,
-        },
+        FaultKind::FilledVolume => damage::fill(server, draw),
         FaultKind::Wipe => Fault::Wipe {
             server,
             crash: draw.power_loss(),
@@ -133,7 +130,7 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Result<Option<Vec<Fa
         }
         FaultKind::BadSector => {
             let sectors = draw.ensemble.oracles.proven_sectors(server, host)?;
-            let Some((file, offset)) = draw.any(&sectors) else {
+            let Some((file, offset)) = damage::sector(&sectors, draw) else {
                 return Ok(None);
             };
             bad_sector(server, file.name, offset, draw)
@@ -189,7 +186,7 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Result<Option<Vec<Fa
         },
         _ => unreachable!("no arm draws `{}`", kind.name()),
     };
-    Ok(Some(vec![fault]))
+    Ok(Some(damage::with_coincidences(fault, server, draw)))
 }
 
 /// Recovery is what finds most damage. A server that keeps running often purges the damaged file

@@ -79,6 +79,12 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
         FaultKind::NameLost | FaultKind::NameChanged => {
             let (from, to) = (draw.machine(), draw.server());
             let instead = (kind == FaultKind::NameChanged).then_some(draw.other_server(to));
+            // A name matters only to a new connection.
+            for conn in draw.open_conns(|_| true) {
+                if (conn.from, conn.to) == (from, Machine::Server(to)) && draw.rng.percent(60) {
+                    draw.later(1..1, Fault::Reset { conn });
+                }
+            }
             Fault::Misresolve {
                 from,
                 to,

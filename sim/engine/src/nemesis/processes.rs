@@ -10,8 +10,17 @@ use sim_oracles::violation::Violation;
 use sim_script::fault::{CrashKind, Fault, FaultKind, Limits};
 
 /// Prefixes of the files at which a server may crash.
-const FILES: [&str; 9] = [
-    "manifest", "manifest", "promise", "log.", "spare.", "snapshot", "staged", "history", CUT,
+const FILES: [&str; 10] = [
+    "manifest",
+    "manifest",
+    "promise",
+    "log.",
+    "spare.",
+    "snapshot",
+    "staged",
+    "history",
+    "replaced-",
+    CUT,
 ];
 
 pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
@@ -84,11 +93,23 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
             faults
         }
         FaultKind::MisapplyInOutage => vec![misapply_in_outage(draw)?],
-        FaultKind::Misapply => vec![Fault::Misapply {
-            server: draw.server(),
-        }],
+        FaultKind::Misapply => misapply(draw.server(), draw),
         _ => unreachable!("no arm draws `{}`", kind.name()),
     })
+}
+
+/// The server may also crash while it sets its files aside.
+fn misapply(server: usize, draw: &mut Draw<'_>) -> Vec<Fault> {
+    if draw.rng.percent(40) {
+        let crash = Fault::CrashAtFile {
+            server,
+            prefix: "diverged-".to_owned(),
+            times: draw.log_uniform(1, 12),
+            crash: draw.any_crash(),
+        };
+        draw.later(1..1, crash);
+    }
+    vec![Fault::Misapply { server }]
 }
 
 /// The absent server catches up from a tree that may be wrong. Sometimes another one is down when

@@ -43,6 +43,8 @@ impl Settings {
             (!self.sizes.are_shipped(), "small limits"),
             (aims_faults, "aimed faults"),
             (self.watch_batch.is_some(), "small batches of watches"),
+            (self.frame_cuts_percent > 0, "cuts between frames"),
+            (self.sizes_near_limits, "sizes near limits"),
             (self.failover_timeout.is_some(), "heartbeats"),
             (self.scrub_interval.is_some(), "scrubbing"),
             (self.observer_masters, "observer masters"),

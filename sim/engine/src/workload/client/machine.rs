@@ -31,7 +31,7 @@ pub(super) fn machine(
         frame_bytes_max: if settings.has_load() {
             settings.frame_bytes_max
         } else {
-            zk_proto::FRAME_BYTES_MAX_DEFAULT
+            (settings.request_limit(index)).unwrap_or(zk_proto::FRAME_BYTES_MAX_DEFAULT)
         },
         auths: credentials(index, settings),
         chroot: zk_types::ZnodePath::parse(settings.chroot(index)).ok(),

@@ -26,6 +26,7 @@ pub(super) fn work(rng: &mut Rng, seed: u64) -> WorkWeights {
         paths: 2 + usize::try_from(weight(10)).expect("small"),
         long: 1 + u64::from(weight(12).saturating_sub(6)),
         has_large_values: false,
+        name_padding: 0,
         recipes: patterns(&mut Substream::Patterns.rng(seed)),
         root_age: root_age(seed),
     }

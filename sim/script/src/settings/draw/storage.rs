@@ -14,7 +14,7 @@ pub(super) fn volume(seed: u64) -> Volume {
     let bytes = rng.range(VOLUME_BYTES_MIN, VOLUME_BYTES_MAX);
     Volume {
         bytes: is_small.then_some(bytes),
-        copies_on_write: rng.percent(12),
+        copies_on_write: rng.percent(35),
     }
 }
 
