@@ -8,7 +8,7 @@ use alloc::string::String;
 use core::fmt::Write;
 use watch::{Scan, WatchTable};
 use zk_proto::FourLetterWord;
-use zk_types::{Printable, SessionId};
+use zk_types::{Printable, SessionId, mutant};
 use znode_tree::{EphemeralCursor, Tree};
 
 #[derive(Clone)]
@@ -113,7 +113,9 @@ impl Listing {
     /// Lists as much as one turn's `budget` allows.
     pub(crate) fn advance(mut self, server: &Listed<'_>, budget: usize) -> Slice {
         let before = self.text.len();
-        if !self.list(server, budget.div_ceil(work::LINE)) {
+        let is_complete = self.list(server, budget.div_ceil(work::LINE));
+        mutant!("listing-ends-with-its-first-slice", is_complete = true);
+        if !is_complete {
             return Slice::Unfinished(self);
         }
         let added = self.text.get(before..).unwrap_or("");

@@ -96,6 +96,12 @@ pub(crate) fn plan(
     // The last zxids alone do not give the common point. A learner with [(1,7), (2,0)] and a leader
     // with [(1,9), (3,0)] share (1,7), not (1,9), which is the leader's last zxid before (2,0).
     let common = leader.common(&learner.segments);
+    mutant!(
+        "common-point-from-the-last-zxid",
+        common = (leader.lasts().iter().copied())
+            .rfind(|last| *last < learner.last())
+            .map_or(common, |last| last.max(common))
+    );
     // Without this case, a learner that is merely very old would be refused as a contradiction.
     let is_unlisted = learner.committed.epoch() < listed_from;
     if common == Zxid::ZERO && (is_unlisted || has_forgotten(leader, learner.last())) {

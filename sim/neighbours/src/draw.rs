@@ -35,6 +35,11 @@ pub(crate) fn draw(seed: u64) -> Script {
         draw.mistake(knobs.voters());
         draw.now += 4 * draw.tick;
     }
+    if draw.rng.percent(30) {
+        draw.work(2 * draw.tick);
+        draw.give_up_data();
+        draw.now += 4 * draw.tick;
+    }
     draw.ops.sort_by_key(|op| op.at);
     draw.faults.sort_by_key(|injection| injection.at);
     Script {
@@ -138,7 +143,10 @@ impl Draw {
             }
             9 | 10 => return self.standalone(server, &ensemble, duration),
             11 => Fault::VolumeWithoutId { server, duration },
-            12 | 13 => return self.restore(server, &ensemble),
+            12 | 13 => {
+                let gap = self.rng.log_uniform(1, 4 * self.tick);
+                return self.restore(server, &ensemble, gap);
+            }
             14 => {
                 self.inject(Fault::StaleFiles { server, duration });
                 return self.work(2 * duration);
@@ -206,9 +214,19 @@ impl Draw {
         self.work(duration);
     }
 
-    fn restore(&mut self, server: usize, ensemble: &Range<usize>) {
+    /// A server meets an ensemble that has gone on without its data.
+    fn give_up_data(&mut self) {
+        let duration = self.rng.range(2 * self.tick, 4 * self.tick);
+        if self.rng.percent(25) {
+            return self.grow(duration);
+        }
+        // The oldest copies start first, and have time to elect a leader.
+        let first = self.rng.pick(&[0, self.size]);
+        self.restore(first, &(first..first + self.size), duration / 2);
+    }
+
+    fn restore(&mut self, server: usize, ensemble: &Range<usize>, gap: Micros) {
         let duration = self.rng.log_uniform(self.tick / 4, 2 * self.tick);
-        let gap = self.rng.log_uniform(1, 4 * self.tick);
         self.inject(Fault::RestoreVolumes {
             server,
             duration,

@@ -40,6 +40,15 @@ pub(super) fn draw(draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
             after: 1,
         });
     }
+    if draw.rng.percent(20) {
+        // The leader then offers a snapshot that it cannot read to its end.
+        let damage = Fault::TruncateSnapshot {
+            server: leader,
+            permille: draw.uniform(0, 999),
+            crash: None,
+        };
+        draw.later(duration * 9 / 10..duration, damage);
+    }
     // Holds at every stage would outlast the run, so a catch-up mostly gets one.
     let mut tasks = vec![Task::Send, Task::Receive, Task::Install];
     let chosen = draw.rng.pick(&tasks);

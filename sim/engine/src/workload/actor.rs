@@ -4,6 +4,7 @@ use super::client::SimClient;
 use super::holders::Holder;
 use super::hostile::Hostile;
 use super::misbehaving::MisbehavingClients;
+use super::monitor::Monitor;
 use super::probe::Probes;
 use super::recipe_workload::RecipeWorkload;
 use crate::environment::Environment;
@@ -18,6 +19,7 @@ use sim_script::names::Machine;
 pub(crate) struct Workload {
     pub(crate) clients: Vec<SimClient>,
     pub(crate) hostile: Hostile,
+    pub(crate) monitor: Monitor,
     pub(crate) misbehaving: MisbehavingClients,
     pub(crate) probes: Probes,
     pub(crate) holders: Vec<Holder>,
@@ -37,6 +39,7 @@ impl Workload {
                 .map(|index| SimClient::new(seed, &env.noise, index, settings))
                 .collect(),
             hostile: Hostile::new(hostile, settings),
+            monitor: Monitor::new(hostile),
             misbehaving: MisbehavingClients::new(misbehaving, settings),
             probes: Probes::new(seed, misbehaving),
             recipe_workload: RecipeWorkload::default(),
@@ -55,6 +58,8 @@ impl Workload {
         let taps = &mut cx.env.taps;
         if let Machine::Client(client) = machine {
             self.clients[client].receive(event, taps, context!(cx))
+        } else if machine == Machine::Hostile && self.monitor.owns(event.conn) {
+            self.monitor.receive(&event, cx)
         } else if machine == Machine::Hostile {
             self.hostile.receive(&event, &mut cx.env.net)
         } else if let Some(holder) = self.holders.iter_mut().find(|it| it.owns(event.conn)) {
@@ -69,6 +74,7 @@ impl Workload {
     /// Disconnects all but the ordinary clients, and resumes those.
     pub(crate) fn heal(&mut self, env: &mut Environment) {
         self.hostile.stop(&mut env.net);
+        self.monitor.stop(&mut env.net);
         self.misbehaving.stop(&mut env.net);
         self.probes.stop(&mut env.net);
         for holder in &mut self.holders {

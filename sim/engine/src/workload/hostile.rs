@@ -127,7 +127,7 @@ impl Hostile {
 }
 
 /// The four-letter words, and an unknown one.
-const WORDS: [&[u8]; 19] = [
+pub(super) const WORDS: [&[u8]; 19] = [
     b"conf", b"cons", b"crst", b"dirs", b"dump", b"envi", b"gtmk", b"hash", b"isro", b"mntr",
     b"ruok", b"srst", b"srvr", b"stat", b"stmk", b"wchc", b"wchp", b"wchs", b"zzzz",
 ];

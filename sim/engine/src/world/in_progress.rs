@@ -22,6 +22,7 @@ impl World {
     }
 
     pub(super) fn follow_progress(&mut self, server: usize) {
+        (self.workload.monitor).follow(server, &self.ensemble.hosts[server]);
         let draws_faults = self.draws_faults();
         while let Some((task, duration)) = self.ensemble.hosts[server].take_begun_hold() {
             if draws_faults {
@@ -30,6 +31,9 @@ impl World {
         }
         if draws_faults && self.env.settings.strikes_edges {
             self.follow_edges(server);
+        }
+        if draws_faults {
+            self.nemesis.follow_terms(server, lend!(self));
         }
         let states = InProgress::ALL.map(|state| self.ensemble.hosts[server].is_in(state));
         let before = std::mem::replace(&mut self.in_progress[server], states);

@@ -27,7 +27,7 @@ pub(super) struct Learner {
     unread: Vec<u8>,
     stage: Stage,
     last_seen: Micros,
-    reports: ActivityReports,
+    pub(super) reports: ActivityReports,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -13,15 +13,17 @@ use sim_core::internal::{Port, Rng};
 pub(super) fn settings(seed: u64) -> Settings {
     let lite = Settings::draw(seed, Profile::Lite);
     let rng = &mut Rng::new(seed, Stream::Migration, 0);
+    // A firewall is the only fault of its run.
+    let has_firewall = Rng::new(seed, Stream::Migration, 6).percent(15) && lite.voters() > 1;
     let mut faults = lite.faults;
-    faults.retain(|(fault, _)| is_supported(*fault));
+    faults.retain(|(fault, _)| is_supported(*fault) && !has_firewall);
     let is_fault_free = faults.is_empty();
     let is_3_4 = rng.percent(20);
     let observers = usize::from(!is_3_4 && rng.percent(30));
     // A standalone server that has seen no write does migrate.
     let has_served = !is_fault_free
         && lite.servers - lite.observers > 1
-        && Rng::new(seed, Stream::Migration, 3).percent(12);
+        && Rng::new(seed, Stream::Migration, 3).percent(20);
     let mut setup = Setup {
         release: if is_3_4 { Release::V3_4 } else { Release::V3_9 },
         observers,
@@ -32,9 +34,9 @@ pub(super) fn settings(seed: u64) -> Settings {
         firewall: None,
     };
     // Faults could open the firewall, or keep a server from completing an attempt to cross it.
-    if is_fault_free && lite.servers - lite.observers > 1 {
-        let ports = [None, Some(Port::Election), Some(Port::Quorum)];
-        setup.firewall = Rng::new(seed, Stream::Migration, 4).pick(&ports);
+    if has_firewall {
+        let ports = [Port::Election, Port::Quorum];
+        setup.firewall = Some(Rng::new(seed, Stream::Migration, 4).pick(&ports));
     }
     let tick = if lite.has_defaults {
         lite.tick

@@ -22,5 +22,8 @@ impl Settings {
         if rng.percent(40) && !self.has_defaults && !self.has_load() && self.watch_batch.is_none() {
             self.watch_batch = Some(rng.pick(&[1, 2]));
         }
+        // Small turns divide a listing into slices.
+        let has_slices = self.turn_budget.is_some_and(|budget| budget <= 32);
+        self.has_monitor = rng.percent(if has_slices { 30 } else { 5 }) && !self.faults.is_empty();
     }
 }
