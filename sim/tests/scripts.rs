@@ -28,6 +28,24 @@ fn a_recorded_script_is_the_same_run() {
 }
 
 #[test]
+fn a_script_repeats_aimed_requests_and_slow_readers() {
+    use sim_script::settings::Settings;
+    let wanted: [fn(&Settings) -> bool; 3] = [
+        |it| it.meets_timers && !it.has_defaults,
+        |it| it.has_absences,
+        |it| it.client_memory_limit(0).is_some_and(|it| it < 2 << 20),
+    ];
+    for is_wanted in wanted {
+        let seeds = (0..).filter(|seed| is_wanted(&Settings::draw(*seed, Profile::Focus)));
+        for seed in seeds.take(4) {
+            let (report, script) = sim::record(&options(seed, Profile::Focus));
+            let again = sim::run_script(&script, Tracing::Off);
+            assert_eq!(report.trace_hash, again.trace_hash, "seed {seed}");
+        }
+    }
+}
+
+#[test]
 fn replaying_a_script_records_the_same_script() {
     let script = recorded(3, Profile::Lite);
     let (_, tape, again) = sim::run_script_with_tape(&script);
