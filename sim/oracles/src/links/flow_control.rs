@@ -142,6 +142,9 @@ impl Links {
     }
 
     pub(crate) fn check_dial(&mut self, peer: usize, port: Port) -> Result<(), Violation> {
+        if port == Port::Quorum {
+            self.first_dial.get_or_insert(self.now);
+        }
         let dials = self.dials.entry((peer, port == Port::Quorum)).or_default();
         if dials.count == 0 || self.now - dials.since > SECOND {
             *dials = Dials {

@@ -38,7 +38,7 @@ impl Links {
                 self.check_silent_learner(link)?;
             }
         }
-        if zab.standing == Standing::Member {
+        if self.began_as_member && zab.standing == Standing::Member {
             self.check_first_contact()?;
         }
         let mut init = self.limits.init_timeout;
@@ -90,9 +90,11 @@ impl Links {
                 let (since, limit) = match links.max_by_key(|it| it.has_epoch) {
                     Some(link) if link.has_epoch => return Ok(()),
                     Some(link) => (link.stage_since.max(self.role_since), timeout(3)),
-                    None if self.has_failed_term => {
-                        (self.role_since, DIAL_PAUSE_MAX + dial_timeout)
-                    }
+                    // A process that is paused during its back-off dials late.
+                    None if self.has_failed_term => match self.first_dial {
+                        Some(at) => (at, dial_timeout),
+                        None => (self.role_since, DIAL_PAUSE_MAX + dial_timeout),
+                    },
                     None => (self.role_since, dial_timeout),
                 };
                 self.check_wait(Rule::SilentLeader, since, limit, || {
