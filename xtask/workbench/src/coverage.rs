@@ -200,8 +200,10 @@ fn build(directory: &Path) -> Result<PathBuf> {
 /// counters.
 fn commands(profiles: &str, seeds: &str) -> Result<Vec<Vec<OsString>>> {
     let of = |arguments: &[&str]| arguments.iter().map(OsString::from).collect::<Vec<_>>();
+    // The slowest profiles are listed last. They start first, so that no core waits for them.
     let mut commands: Vec<Vec<OsString>> = profiles
         .lines()
+        .rev()
         .map(|profile| of(&["--profile", profile, "--seeds", seeds, "--jobs", "1"]))
         .collect();
     ensure!(!commands.is_empty(), "the simulator lists no profile");
@@ -227,11 +229,9 @@ fn run_all(simulator: &Path, runs: Vec<(&PathBuf, Vec<OsString>)>) -> Result<Vec
             command.env("LLVM_PROFILE_FILE", directory.join("counters/%4m.profraw"));
             let result = command.args(arguments).output()?;
             if !result.status.success() {
-                failures.push(format!(
-                    "{} failed:\n{}",
-                    crate::process::shown(&command),
-                    String::from_utf8_lossy(&result.stdout)
-                ));
+                let report = String::from_utf8_lossy(&result.stdout);
+                let verdict = report.lines().next().unwrap_or_default();
+                failures.push(format!("{}: {verdict}", crate::process::shown(&command)));
             }
         }
         Ok(failures)
