@@ -7,6 +7,7 @@ use crate::migration::apache::pipeline::Work;
 use crate::migration::apache::state::Logged;
 use apache_peer::{Kind, Packet};
 use jute::{Reader, Writer};
+use ops_core::finish::CUTOVER_ZNODE;
 use sim_core::internal::{ConnNumber, Micros, Side};
 use sim_oracles::service::ActivityReports;
 use sim_oracles::violation::Violation;
@@ -108,8 +109,9 @@ impl Apache {
                     self.touch(session, timeout_ms, now);
                     sessions.push((session.0, timeout_ms));
                 }
+                let cutover = self.committed.tree.stat(CUTOVER_ZNODE);
                 let reports = &mut self.learner(conn).reports;
-                if cx.oracles.has_cut_over() {
+                if cutover.is_some_and(|stat| stat.version % 2 == 0) {
                     reports.on_cutover();
                 }
                 if let Some((server, ..)) = cx.net.ends(conn) {

@@ -212,6 +212,9 @@ impl Apache {
             let text = format!("commits version {version} of the cutover znode at {zxid}");
             self.note(self.leader, text, cx);
             cx.oracles.old_cutover((version % 2 == 0).then_some(zxid))?;
+            for learner in self.learners.values_mut() {
+                learner.reports.on_cutover();
+            }
             cx.queue.after(0, OperatorEvent::CutoverCommitted.into());
         }
         self.log.push(logged);
