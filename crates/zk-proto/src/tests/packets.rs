@@ -1,4 +1,5 @@
-//! The example packets of `client-protocol.md` §15, byte for byte in both directions.
+//! Packets captured from Apache ZooKeeper (`client-protocol.md` §15), byte for byte in both
+//! directions.
 
 use super::{hex, payload};
 use crate::*;
