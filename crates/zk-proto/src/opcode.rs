@@ -5,7 +5,7 @@
 
 /// The type of a request on the wire, or of a transaction in a log.
 ///
-/// Source: `client-protocol.md` §4; from 500 on, `docs/extensions.md`.
+/// Source: `client-protocol.md` §4; from 500 on, `docs/formats/client-extensions.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(i32)]
 pub enum OpCode {

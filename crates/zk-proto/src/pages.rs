@@ -5,7 +5,7 @@
 //! reply    vector of ustring names | Stat of the parent | i64 next
 //! ```
 //!
-//! Source: `docs/extensions.md`.
+//! Source: `docs/formats/client-extensions.md`.
 
 use crate::records::{read_stat, read_strings, write_stat, write_strings};
 use alloc::borrow::Cow;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// A ClickHouse Keeper write, or a check inside a multi.
 ///
-/// Source: `docs/extensions.md`.
+/// Source: `docs/formats/client-extensions.md`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KeeperOp<'a> {
     /// Check that a node does not exist, or not in this version; only inside a multi.
@@ -83,7 +83,7 @@ pub enum KeeperTxn {
 impl Stat {
     /// Whether the fields match `expected`, where −1 matches anything.
     ///
-    /// Source: `docs/extensions.md`.
+    /// Source: `docs/formats/client-extensions.md`.
     pub fn is(&self, expected: &Stat) -> bool {
         let zxids = [
             (self.czxid, expected.czxid),

@@ -1,4 +1,4 @@
-//! Paged listing of children: `docs/extensions.md`.
+//! Paged listing of children: `docs/formats/client-extensions.md`.
 
 use crate::support::*;
 use proptest::prelude::*;

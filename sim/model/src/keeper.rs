@@ -1,5 +1,5 @@
 //! Decodes and models the requests that ClickHouse Keeper adds to the protocol. See
-//! `docs/extensions.md`.
+//! `docs/formats/client-extensions.md`.
 
 use crate::acl::{Caller, perms};
 use crate::bytes::{Bytes, Malformed};

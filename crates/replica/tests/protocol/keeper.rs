@@ -1,4 +1,4 @@
-//! ClickHouse Keeper's extensions. Source: `docs/extensions.md`.
+//! ClickHouse Keeper's extensions. Source: `docs/formats/client-extensions.md`.
 
 use crate::support::*;
 use replica::io::Input;

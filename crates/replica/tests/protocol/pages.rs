@@ -1,4 +1,4 @@
-//! Children a page at a time. Source: `docs/extensions.md`.
+//! Children a page at a time. Source: `docs/formats/client-extensions.md`.
 
 use crate::support::*;
 use zk_proto::{PageRequest, ReplyHeader, Request, Response};

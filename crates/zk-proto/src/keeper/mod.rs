@@ -1,6 +1,6 @@
 //! ClickHouse Keeper's protocol extensions, with opcodes from 500 up.
 //!
-//! Source: `docs/extensions.md`.
+//! Source: `docs/formats/client-extensions.md`.
 
 mod read;
 mod result;

@@ -1,4 +1,4 @@
-//! The packets of `docs/extensions.md`, byte for byte.
+//! The packets of `docs/formats/client-extensions.md`, byte for byte.
 
 use super::{hex, payload};
 use crate::*;

@@ -1,5 +1,5 @@
-//! Prepares the ClickHouse Keeper extensions. Source: `docs/extensions.md`. Recursive deletes are
-//! rate-limited by a budget of node visits.
+//! Prepares the ClickHouse Keeper extensions. Source: `docs/formats/client-extensions.md`.
+//! Recursive deletes are rate-limited by a budget of node visits.
 
 use super::{Preparation, check_version, is_built_in, parent_of, validate_path};
 use crate::Restriction;

@@ -1,6 +1,6 @@
 //! ClickHouse Keeper's read operations, and the virtual znodes that advertise extensions.
 //!
-//! Source: `docs/extensions.md`.
+//! Source: `docs/formats/client-extensions.md`.
 
 use super::budget::{Budget, READ_BYTES_MAX, STAT_BYTES};
 use super::{ReadResult, Reads, required};
@@ -81,7 +81,7 @@ fn virtual_node(path: &str, frame_bytes_max: usize) -> Option<VirtualNode> {
 /// check-not-exists.
 const API_VERSION: &[u8] = b"3";
 
-/// Vivarium's own features, one per line; see `docs/extensions.md`.
+/// Vivarium's own features, one per line; see `docs/formats/client-extensions.md`.
 const FEATURES: &[u8] = b"children-pages\n";
 
 /// A bit for each feature, the first one the highest of the first byte: filtered list, multi-read,
