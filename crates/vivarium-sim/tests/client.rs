@@ -60,7 +60,9 @@ fn a_holder_is_not_told_of_a_short_election_and_outlasts_a_lost_quorum() {
         assert!(!is_lost_within(&mut simulation, 15));
     }
     simulation.inflict(Fault::Crash(simulation.leader().unwrap()));
-    assert!(is_lost_within(&mut simulation, 7));
+    // Between a quarter and two thirds of the timeout of ten seconds are left.
+    assert!(!is_lost_within(&mut simulation, 2));
+    assert!(is_lost_within(&mut simulation, 5));
     simulation.run_for(40 * SECOND);
     simulation.settle();
     simulation.run_for(5 * SECOND);

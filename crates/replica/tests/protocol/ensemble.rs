@@ -196,7 +196,9 @@ fn a_handshake_waits_for_the_next_leader_but_not_for_long() {
         if has_quorum_soon {
             ensemble.start_server(third);
         }
-        ensemble.advance(Duration::from_millis(600));
+        ensemble.advance(Duration::from_millis(490));
+        assert!(ensemble.is_open(follower, conn));
+        ensemble.advance(Duration::from_millis(20));
         assert_eq!(ensemble.is_open(follower, conn), has_quorum_soon);
         let is_answered = !ensemble.sent(follower, conn).is_empty();
         assert_eq!(is_answered, has_quorum_soon);

@@ -165,7 +165,9 @@ fn the_timeout_of_a_resumed_session_is_negotiated_again() {
     assert_eq!(int_at(&sent, 8), 6_000);
     assert_eq!(long_at(&sent, 12), client.session.0);
     assert_eq!(sent[24..40], client.password);
-    server.advance(Duration::from_millis(8_000));
+    server.advance(Duration::from_millis(5_990));
+    assert!(!server.is_closed(conn));
+    server.advance(Duration::from_millis(2_010));
     assert!(server.is_closed(conn), "6 s and a tick, not 10 s");
 }
 

@@ -232,6 +232,8 @@ pub(crate) fn a_whole_list_that_waits_for_a_copy_undoes_no_later_change() {
 fn the_caller_of_a_slow_copy_gets_each_ping_answered_before_its_next() {
     // As kazoo does, with a session timeout of four seconds.
     let interval = std::time::Duration::from_millis(1_200);
+    // The last reply may be 200 ms older than a ping, which waits until a second after it.
+    let too_early = std::time::Duration::from_millis(790);
     let mut ensemble = with_a_waiting_server(3, 1);
     let mut caller = connect(&mut ensemble, 0);
     ensemble.set_hung(Some(3));
@@ -240,7 +242,9 @@ fn the_caller_of_a_slow_copy_gets_each_ping_answered_before_its_next() {
     for _ in 0..2 {
         let ping = caller.encode_ping();
         ensemble.send(0, caller.conn, &ping);
-        ensemble.advance(interval);
+        ensemble.advance(too_early);
+        assert!(ensemble.receive(0, &mut caller).is_empty());
+        ensemble.advance(interval - too_early);
         assert!(!ensemble.receive(0, &mut caller).is_empty());
     }
 }

@@ -54,9 +54,10 @@ fn a_ping_overtakes_a_write_only_when_its_client_would_time_out() {
         ensemble.send(follower, client.conn, &bytes);
     }
     ensemble.advance(TIMEOUT / 3);
-    assert!(ensemble.sent(follower, client.conn).is_empty());
     ensemble.send(follower, client.conn, &client.encode(&Request::Ping));
-    ensemble.advance(TIMEOUT / 4);
+    ensemble.advance(TIMEOUT / 6 - MARGIN);
+    assert!(ensemble.sent(follower, client.conn).is_empty());
+    ensemble.advance(TICK / 8 + 2 * MARGIN);
     let pongs = [3, 4].map(|xid| [int(16), int(xid), long(0), int(0)].concat());
     assert_eq!(ensemble.sent(follower, client.conn), pongs.concat());
 }

@@ -33,14 +33,14 @@ fn a_silent_session_expires_after_its_timeout_and_not_before() {
     server.ask(&mut owner, &create("/e", b"", EPHEMERAL));
     let exists = exists("/e", false);
     for _ in 0..3 {
-        server.advance(Duration::from_secs(3));
+        server.advance(Duration::from_millis(3_330));
         assert_eq!(
             server.ask(&mut other, &exists)[0].err(),
             0,
             "within the timeout"
         );
     }
-    server.advance(Duration::from_secs(5));
+    server.advance(Duration::from_millis(2_020));
     assert_eq!(
         server.ask(&mut other, &exists)[0].err(),
         NO_NODE,

@@ -273,6 +273,9 @@ fn voting_for_server_3(looking: &[u64], following: &[u64]) -> (Election, Vote) {
 fn the_decision_waits_for_the_candidates_own_notification() {
     let (server, best) = voting_for_server_3(&[2, 4], &[]);
     assert_eq!(verdict(&server, 5), Verdict::Leaning(best));
+    let others = [3, 5].map(ServerId).into_iter().collect();
+    let waits = verdict_without(&server, 5, others);
+    assert_eq!(waits, Verdict::Leaning(best), "no other vote is awaited");
     let (mut server, best) = voting_for_server_3(&[2], &[4]);
     assert_eq!(verdict(&server, 5), Verdict::Open, "it may have vanished");
     server.receive(3, Looking, 1, best);

@@ -64,8 +64,14 @@ fn a_sync_waits_for_the_open_batch() {
     for round in 1..=round {
         machine.recv(link(2), Message::Pong { round });
     }
-    let summary = machine.zab.summary();
-    assert_eq!((summary.last, summary.syncs), (z(2, 3), 1));
+    machine.step(Input::BatchEnd);
+    // The leader is confirmed, so the last ACK alone ends the wait.
+    for (counter, syncs) in [(2, 1), (3, 0)] {
+        let zxid = z(2, counter);
+        machine.recv(link(2), Message::Ack { zxid });
+        let summary = machine.zab.summary();
+        assert_eq!((summary.committed, summary.syncs), (zxid, syncs));
+    }
 }
 
 #[test]
