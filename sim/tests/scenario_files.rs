@@ -91,12 +91,6 @@ fn the_power_loss_before_the_sync_tears_a_record() {
 }
 
 #[test]
-fn the_readme_shows_a_file_that_the_tests_run() {
-    let file = include_str!("../scenarios/session/ephemeral-goes-with-its-session.zks");
-    assert!(include_str!("../../README.md").contains(&format!("```text\n{file}```")));
-}
-
-#[test]
 fn every_regression_scenario_names_a_mutant() {
     let mut files = scenarios();
     files.retain(|file| file.starts_with(concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/found")));

@@ -30,8 +30,8 @@ pub(crate) struct Options {
     /// Turn on a deliberate bug from sim/mutants.md.
     #[arg(long, value_name = "NAME", value_parser = crate::mutant::name)]
     mutant: Option<String>,
-    /// Run these commands, separated by `;`, instead of reading standard input. docs/testing.md
-    /// lists the commands.
+    /// Run these commands, separated by `;`, instead of reading standard input. The command
+    /// `help` lists them.
     #[arg(long)]
     commands: Option<String>,
     /// Print one JSON object per command.

@@ -1,4 +1,6 @@
-//! One client takes and releases a lock while others overload three servers.
+//! One client takes and releases a lock while others overload three servers. All clients use the
+//! leader. Vivarium's worst load is the large session: other requests wait for the one transaction
+//! that closes it.
 
 mod loads;
 

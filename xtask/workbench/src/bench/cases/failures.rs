@@ -1,4 +1,7 @@
 //! Measures the effect on clients when one of three servers fails, with default timeouts.
+//!
+//! A client is *disturbed* if it sees an error or a disconnect. A server whose disk hangs
+//! disconnects its own two clients after three times `syncLimit`.
 
 mod slow_disk;
 mod writer;
