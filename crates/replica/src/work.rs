@@ -3,6 +3,17 @@
 //!
 //! A *turn* lasts from one [`crate::io::Input::Timeout`] to the next. Each kind of work has a
 //! budget per turn, and what does not fit waits until the shell has polled its sockets.
+//!
+//! - A sliced transaction stays atomic and is one log record. Reads and writes wait for its last
+//!   slice; pings do not.
+//! - A connection's pipelined writes are limited to one turn's work, about 1,600 operations,
+//!   because all later writes wait for them.
+//! - A restored persistent watch finds its missed changes through an index, which the first replay
+//!   builds.
+//! - A server applies its whole backlog at once before a change of role or members, or a snapshot
+//!   for a learner. It also ignores the budget while the backlog exceeds the log window.
+//! - A leader drops the waiting requests of a learner that disconnects, as if they had been lost in
+//!   transit.
 
 /// Decoding and answering a small request, or restoring one watch.
 pub(crate) const REQUEST: usize = 8;
