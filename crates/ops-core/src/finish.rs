@@ -9,6 +9,13 @@
 //! | --- | --- |
 //! | no znode, or odd (an aborted cutover) | continues |
 //! | 0, 2, 4 … | ends at this write |
+//!
+//! `finish` reports success only if all of these are true:
+//!
+//! - At least one new server confirms the cutover, and has a leader. A server cannot confirm it if
+//!   it has restarted since, or if it got its data from the new leader.
+//! - No new server reports an earlier stage of the migration.
+//! - No running old server denies the cutover.
 
 mod error;
 mod machine;

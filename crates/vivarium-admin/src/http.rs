@@ -1,4 +1,14 @@
 //! HTTP/1.1 on hyper. Every connection is a task on a thread that ZooKeeper clients never wait for.
+//!
+//! The ports have these limits:
+//!
+//! - 64 connections per port: the IP address with the most connections loses its oldest. A health
+//!   probe on that connection is answered first.
+//! - 16 KiB or 64 headers in a request: status 431.
+//! - A missing `Host` header or a malformed `Content-Length`: status 400.
+//! - No request for `admin.idleTimeout`, or for 90 s on the metrics port: the connection is closed.
+//! - An upload that pauses for 30 s: status 400.
+//! - A client that reads less than 64 KiB in 10 s: the connection is closed.
 
 pub mod client;
 mod connection;

@@ -1,6 +1,18 @@
 //! Lets the HTTP ports run queries on the server thread, which also serves ZooKeeper clients. Each
 //! queue pauses after a query in proportion to its duration, which caps the queue's share of that
 //! thread.
+//!
+//! Each kind of request has its own queue, which pauses after a query to keep its share:
+//!
+//! - Health probes: `/livez`, `/readyz`, and the commands `ruok`, `is_read_only`, `server_stats`,
+//!   `leader` and `zabstate`.
+//! - Scrapes: `/metrics` and `monitor`.
+//! - Reports, or general queries: `connections`, `dump`, `stats`, `watches`, `watches_by_path`, and
+//!   the console's znodes.
+//! - Brief queries: the other commands, and the console's overview.
+//!
+//! A probe waits for the queries that the server is running, but never for the pause after another
+//! kind. Probes that wait together share one query, and those queries are at most 0.1 s apart.
 
 mod counts;
 mod health;

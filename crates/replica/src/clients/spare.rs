@@ -2,6 +2,9 @@
 //!
 //! A client authenticates only after its handshake, so anyone gets a spare connection, but only the
 //! super user keeps it.
+//!
+//! A spare connection may open a new session, but may not resume one. It also stays open if
+//! descriptors are free again.
 
 use super::admission::OVER_LIMIT_MAX;
 use super::connection::Phase;

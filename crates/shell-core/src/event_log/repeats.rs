@@ -1,4 +1,10 @@
 //! Throttles a repeated message, so that it neither fills the log nor hides a new incident.
+//!
+//! For each cause, the 1st, 2nd, 4th, 8th… is logged, and one every ten minutes while they last.
+//! After a minute without one, the count begins again. A line that follows suppressed ones ends
+//! with `(and 255 more since the last such message)`. Failed retries, such as connecting to a peer,
+//! get only the first line and the reminders. Writes refused at the memory limit, and lengthened
+//! session timeouts, are logged at most once a minute, with their number.
 
 use std::collections::BTreeMap;
 use std::fmt;

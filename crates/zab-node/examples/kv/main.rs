@@ -2,6 +2,13 @@
 //!
 //! Node N accepts the lines `get KEY`, `put KEY VALUE`, `create KEY VALUE` and `delete KEY` on
 //! 127.0.0.1:710N.
+//!
+//! ```sh
+//! cargo build -p zab-node --example kv
+//! for id in 1 2 3; do target/debug/examples/kv $id /tmp/kv$id & done
+//! echo 'put colour blue' | nc -N 127.0.0.1 7101    # prints the previous value: none
+//! echo 'get colour' | nc -N 127.0.0.1 7103         # blue
+//! ```
 
 mod map;
 

@@ -167,7 +167,7 @@ pub const TOPICS: &[Topic] = &[
                 "vivarium.linearizableReads",
                 Reads::Strictly,
                 "false",
-                "[Never serve stale data](extensions.md#linearizable-reads).",
+                "[Never serve stale data](guarantees.md#linearizable-reads).",
             ),
             file_only(
                 "localSessionsEnabled",

@@ -466,7 +466,7 @@ fn instruction_counts(options: &Options) -> [Case; 7] {
     })
 }
 
-/// The table of sizes in `docs/running-a-node.md`.
+/// The pauses that "Large states" in `docs/running-a-node.md` describes.
 fn large_states() -> Vec<Case> {
     let case = |kind, name, megabytes| {
         let name = format!("large state: {megabytes} MB, {name}");

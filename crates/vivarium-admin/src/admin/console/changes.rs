@@ -1,4 +1,12 @@
 //! Changes znodes for the super user.
+//!
+//! A dialog changes only the znode that it shows. It compares the version, and also the `czxid`,
+//! because versions restart at 0 when a znode is deleted and created again. For a new child, it
+//! compares the parent's `czxid`.
+//!
+//! - Data, create and delete compare it atomically, in a multi with `checkStat`.
+//! - The ACL, which a multi cannot set, and any change during a live migration or with a real
+//!   `/keeper/feature_flags`, compare it after a `sync`, just before the write.
 
 use super::acl;
 use super::failure::{Failure, Outcome, number, read_body, required};
