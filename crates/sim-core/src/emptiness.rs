@@ -2,6 +2,15 @@
 //!
 //! Simulators and histories report what they have seen to [`judge`]. One case of a property may be
 //! empty by chance, and shrinking seeks such cases out, so a property is judged only as a whole.
+//!
+//! Our `proptest!` guards a correct test against chance:
+//!
+//! - It judges faults and histories only if you ask for at least eight cases. Saved cases are not
+//!   among those.
+//! - A case that returns early, or that `prop_assume!` rejects, never counts against the test.
+//! - If fewer than eight cases were empty, or fewer than 64 for work, it first runs up to 256 more.
+//!   They end as soon as something happens.
+//! - It does not judge the runs of shrinking, and neither shrinks nor saves such a failure.
 
 use crate::fault::Fault;
 use crate::property::hold_finding;

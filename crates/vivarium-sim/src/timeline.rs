@@ -1,4 +1,19 @@
 //! Faults, sessions, leases, and clients' requests with their outcomes, for a failure's report.
+//!
+//! Beside faults and leases, a report shows:
+//!
+//! - a session that expires, with its ephemeral znodes and its client's next session;
+//! - a session that its client gives up;
+//! - a lost reply, with its client's next read and next write of that znode;
+//! - the requests and watch events around each fault and each end of a session;
+//! - a few requests and watch events of the znodes that were touched last;
+//! - each client's last requests.
+//!
+//! It leaves out:
+//!
+//! - requests that were never sent, because the client was disconnected;
+//! - the `sync("/")` calls with which a client renews its lease;
+//! - leases that lapse only because a connected client does not renew them.
 
 mod access;
 mod connection;

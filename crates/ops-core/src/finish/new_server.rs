@@ -10,6 +10,13 @@ use core::str::FromStr;
 use zk_types::ServerId;
 
 /// Starts the line of `key=value` fields. Readers ignore keys that they do not know.
+///
+/// ```text
+/// Migration state: id=1 stage=following zxid=0x500000007 servers=3 diverged=false
+/// ```
+///
+/// The English `Migration:` line before it is for people and for `vivarium status`; `Finish` reads
+/// only the fields. The command succeeds only if a server states `stage=migrated`.
 const FIELDS_LABEL: &str = "Migration state: ";
 
 /// A new server's progress through the migration.

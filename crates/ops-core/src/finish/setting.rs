@@ -6,7 +6,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
-/// Starts the line in a response to `srvr`. Readers ignore names that they do not know.
+/// Starts the line in a response to `srvr` that names the settings that the old data needs and the
+/// server lacks. Readers ignore names that they do not know.
 pub(super) const LABEL: &str = "Migration needs: ";
 
 /// A setting that some data needs.

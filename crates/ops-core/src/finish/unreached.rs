@@ -4,7 +4,8 @@ use alloc::format;
 use alloc::string::String;
 use zk_types::ServerId;
 
-/// Starts the line in a response to `srvr`.
+/// Starts the line in a response to `srvr`. `Migration cannot reach: 3 login` (or `election-port`,
+/// `quorum-port`) prevents the cutover.
 pub(super) const LABEL: &str = "Migration cannot reach: ";
 
 /// How a new voter's latest completed attempt to reach another has failed.
