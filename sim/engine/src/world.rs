@@ -267,10 +267,10 @@ impl World {
             Event::SendBurst => self.send_burst()?,
             Event::SendAimed(client, aim, ref path) => self.send_aimed(client, aim, path)?,
             Event::FollowTimers => {
-                (self.nemesis).follow_timers(&self.workload.clients, lend!(self))
+                (self.nemesis).follow_timers(&self.workload.clients, lend!(self));
             }
             Event::BeginAbsence => {
-                (self.nemesis).begin_absence(&self.workload.clients, lend!(self))
+                (self.nemesis).begin_absence(&self.workload.clients, lend!(self));
             }
             Event::DrawFault => self.draw_fault()?,
             Event::FollowUp(ref fault) => {

@@ -96,17 +96,14 @@ fn meet(
         if !std::mem::replace(&mut has_met, true) {
             hold_commits(delay, leader, draw);
         }
-        match clients
-            .iter()
-            .find(|it| Some(it.session()) == timer.session)
-        {
-            Some(owner) => {
-                probe!("requests-meet-an-expiry");
-                // A shorter pause ends the owner's long one, at the last moment or too late.
-                let (client, duration) = (owner.index, draw.uniform(1, delay + 2 * commit));
-                draw.later(0..1, Fault::PauseClient { client, duration });
-            }
-            None => probe!("requests-meet-a-scan"),
+        let mut owners = clients.iter();
+        if let Some(owner) = owners.find(|it| Some(it.session()) == timer.session) {
+            probe!("requests-meet-an-expiry");
+            // A shorter pause ends the owner's long one, at the last moment or too late.
+            let (client, duration) = (owner.index, draw.uniform(1, delay + 2 * commit));
+            draw.later(0..1, Fault::PauseClient { client, duration });
+        } else {
+            probe!("requests-meet-a-scan");
         }
         for _ in 0..draw.rng.range(2, 4) {
             let path = &paths[draw.rng.index(paths.len())];

@@ -104,8 +104,8 @@ impl<'r> Write<'r> {
 impl World {
     pub(super) fn resize(&mut self, client: usize, mut ask: Ask) -> Ask {
         let settings = &self.env.settings;
-        let requests = settings.faults_end * settings.clients as u64 / settings.think_time;
         if settings.sizes_near_limits
+            && let requests = settings.faults_end * settings.clients as u64 / settings.think_time
             && self.sizes.rng.below(requests.max(3 * REQUESTS)) < REQUESTS
             && let Ask::Request(request) = &mut ask
             && let Some(server) = self.resize_request(client, request)
@@ -151,7 +151,7 @@ impl World {
             2 => rng.range(1, 16),
             _ => rng.range(1, DISTANCE_MAX),
         };
-        let distance = distance.cast_signed() as isize * rng.pick(&[-1, 1]);
+        let distance = isize::try_from(distance).expect("a short distance") * rng.pick(&[-1, 1]);
         let length = length.checked_add_signed(distance)?;
         *bytes_left = bytes_left.saturating_sub(length);
         *write.data = repeat_to(write.data, length);

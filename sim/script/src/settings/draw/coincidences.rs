@@ -20,7 +20,7 @@ impl Settings {
         // With the defaults, few runs last until a scan.
         self.meets_timers |= rng.percent(percent) && !self.has_defaults;
         self.has_absences |= rng.percent(percent);
-        if self.meets_timers && rng.percent(40) {
+        if self.meets_timers && rng.percent(40) && !self.has_defaults {
             self.never_used_ms = Some(rng.log_uniform(1, 2 * self.tick / 1_000).cast_signed());
         }
         if profile == Profile::Recipes {

@@ -48,7 +48,7 @@ const MECHANISMS: &[Mechanism] = &[
     },
     Mechanism {
         name: "elections",
-        defaults_percent: 50,
+        defaults_percent: 60,
         faults: &[CrashAtEffect, CrashStorm, PowerLossOfAll, IsolateLeader, Swizzle, Partition, Ring, StallAndReset, Clog],
         applies: |it| it.voters() >= 3,
         adjust: |_| {},
@@ -65,7 +65,7 @@ const MECHANISMS: &[Mechanism] = &[
     },
     Mechanism {
         name: "missed reconfigurations",
-        defaults_percent: 30,
+        defaults_percent: 40,
         faults: &[InterruptedReconfig, Handover, Reconfig],
         applies: |it| it.servers == 3 && it.probes.is_none(),
         adjust: |it| { it.strikes_edges = true; force_snapshot_transfers(it) },
@@ -138,7 +138,7 @@ const MECHANISMS: &[Mechanism] = &[
     },
     Mechanism {
         name: "lost disks",
-        defaults_percent: 60,
+        defaults_percent: 70,
         faults: &[Wipe, EmptyMount, PromiseLoss, IsolateLeader, Partition, Pause, StalledDisk, CrashAtEffect, OldBackup, Reconfig],
         applies: |it| it.voters() >= 3,
         adjust: |_| {},
@@ -285,7 +285,7 @@ const MECHANISMS: &[Mechanism] = &[
     },
     Mechanism {
         name: "impostors",
-        defaults_percent: 50,
+        defaults_percent: 80,
         faults: &[MalformedTraffic, MalformedTraffic, IsolateLeader, ProcessCrash],
         applies: |it| (3..=4).contains(&it.servers) && it.peer_auth == PeerAuth::Off && it.probes.is_none(),
         adjust: |_| {},
@@ -378,7 +378,7 @@ const SESSION_STEPS: Mechanism = Mechanism {
 #[rustfmt::skip]
 const DIVERGING_HISTORIES: Mechanism = Mechanism {
     name: "diverging histories",
-    defaults_percent: 25,
+    defaults_percent: 60,
     faults: &[FailingTerms, FailingTerms, FailingTerms, CrashInRecovery, CrashAtFile, InterruptedReconfig, StalledDisk, PromiseLoss],
     applies: |it| it.voters() >= 3 && it.tick >= 400_000 && it.probes.is_none(),
     adjust: |it| it.strikes_edges = true,
