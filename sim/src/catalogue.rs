@@ -1,13 +1,14 @@
-//! The kinds of faults, parsed from the tables in `sim/faults.md`.
+//! The kinds of faults, parsed from `sim/faults.txt`. That file's first lines describe its format.
 
-const FAULTS: &str = include_str!("../faults.md");
+/// The text of the catalogue: one row for each kind of fault, under headings.
+pub const CATALOGUE: &str = include_str!("../faults.txt");
 
 /// A kind of fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CatalogueEntry {
     /// The fault's number in the catalogue.
     pub number: u32,
-    /// The heading of its table: network, disks, processes.
+    /// The heading above its row: network, disks, processes.
     pub family: &'static str,
     /// What happens, as text.
     pub name: &'static str,
@@ -20,23 +21,32 @@ pub struct CatalogueEntry {
 }
 
 /// All kinds of faults.
+///
+/// # Panics
+///
+/// If the file, which is compiled in, has a malformed row.
 pub fn catalogue() -> Vec<CatalogueEntry> {
-    rows(FAULTS)
-        .filter_map(|(family, cells)| fault(family, &cells))
-        .collect()
-}
-
-/// The rows of the tables, with the tables' headings.
-fn rows(page: &'static str) -> impl Iterator<Item = (&'static str, Vec<&'static str>)> {
-    let mut heading = "";
-    page.lines().filter_map(move |line| {
-        heading = line.strip_prefix("## ").unwrap_or(heading);
-        let cells = line.strip_prefix('|')?.strip_suffix('|')?;
-        Some((heading, cells.split('|').map(str::trim).collect()))
+    parse(CATALOGUE).unwrap_or_else(|line| {
+        panic!("sim/faults.txt:{line}: expected NUMBER | KIND | COUNTERS | TESTS | REACTION")
     })
 }
 
-fn fault(family: &'static str, cells: &[&'static str]) -> Option<CatalogueEntry> {
+/// Fails with the number of the first malformed line.
+fn parse(text: &'static str) -> Result<Vec<CatalogueEntry>, usize> {
+    let mut family = "";
+    let mut kinds = Vec::new();
+    for (index, line) in text.lines().map(str::trim).enumerate() {
+        if let Some(heading) = line.strip_prefix('[').and_then(|it| it.strip_suffix(']')) {
+            family = heading;
+        } else if !line.is_empty() && !line.starts_with('#') {
+            kinds.push(parse_row(family, line).ok_or(index + 1)?);
+        }
+    }
+    Ok(kinds)
+}
+
+fn parse_row(family: &'static str, row: &'static str) -> Option<CatalogueEntry> {
+    let cells = Vec::from_iter(row.split('|').map(str::trim));
     let [number, name, counters, scenarios, reaction] = cells[..] else {
         return None;
     };
@@ -44,14 +54,14 @@ fn fault(family: &'static str, cells: &[&'static str]) -> Option<CatalogueEntry>
         number: number.parse().ok()?,
         family,
         name,
-        counters: quoted(counters),
-        scenarios: quoted(scenarios),
+        counters: items(counters),
+        scenarios: items(scenarios),
         reaction,
     })
 }
 
-fn quoted(cell: &'static str) -> Vec<&'static str> {
-    cell.split('`').skip(1).step_by(2).collect()
+fn items(cell: &'static str) -> Vec<&'static str> {
+    cell.split_terminator(';').map(str::trim).collect()
 }
 
 #[cfg(test)]
@@ -61,6 +71,22 @@ mod tests {
     use sim_script::settings::FaultKind;
 
     #[test]
+    fn a_row_has_its_heading_and_a_malformed_one_is_not_skipped() {
+        let kinds = parse("# A | comment\n\n[Disks]\n7 | rot | a, b; c | t::u | D: x; y").unwrap();
+        let expected = CatalogueEntry {
+            number: 7,
+            family: "Disks",
+            name: "rot",
+            counters: vec!["a, b", "c"],
+            scenarios: vec!["t::u"],
+            reaction: "D: x; y",
+        };
+        assert_eq!(kinds, [expected]);
+        assert_eq!(parse("[Disks]\n7 | rot | a | D"), Err(2));
+        assert_eq!(parse("x | rot | a | t::u | D"), Err(1));
+    }
+
+    #[test]
     fn whatever_a_seed_may_draw_is_in_the_catalogue() {
         let counters: Vec<&str> = catalogue()
             .into_iter()
@@ -68,7 +94,7 @@ mod tests {
             .collect();
         for fault in FaultKind::ALL {
             let name = fault.name();
-            assert!(counters.contains(&name), "sim/faults.md misses {name:?}");
+            assert!(counters.contains(&name), "sim/faults.txt misses {name:?}");
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Searches for runs that detect ("kill") a mutant: a deliberate bug from `sim/mutants.md` that can
-//! be switched on.
+//! Searches for runs that detect ("kill") a mutant: a deliberate bug from `sim/mutants.txt` that
+//! can be switched on.
 
 use crate::run::{record, run, run_script};
 use crate::shrink::{Shrunk, shrink};

@@ -1,6 +1,6 @@
 //! Reads scenario files for the programs that play them.
 
-use sim_oracles::rule::Rule;
+use sim_oracles::rule::{Rule, listing};
 use sim_script::scenario::{Expect, ReadError, Scenario, without_comment};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -67,7 +67,7 @@ fn check_rule(scenario: Scenario) -> Result<Scenario, ReadError> {
     {
         return Err(ReadError {
             line: scenario.expect_line.number,
-            what: format!("there is no rule `{rule}`; sim/oracles.md lists the rules"),
+            what: listing::unknown(rule),
         });
     }
     Ok(scenario)

@@ -1,4 +1,4 @@
-//! Every kind of fault in `sim/faults.md` has a counter and a scenario, by name.
+//! Every kind of fault in `sim/faults.txt` has a counter and a scenario, by name.
 
 use std::fs;
 use std::path::Path;

@@ -33,6 +33,26 @@ fn a_pass_names_the_checked_rules_briefly_and_without_ids() {
     );
 }
 
+#[cfg(mutants)]
+#[test]
+fn a_failure_names_the_command_that_prints_its_rule() {
+    let text = simulate("--seed 2 --mutant commit-without-a-quorum", 10);
+    let (_, rest) = text.split_once("see `cargo xtask simulate ").expect(&text);
+    let rule = simulate(rest.split('`').next().expect("a command"), 0);
+    assert!(rule.contains(Rule::DurableQuorum.when()), "{rule}");
+}
+
+#[test]
+fn the_rules_the_promises_and_the_faults_are_printed() {
+    let rules = simulate("rules", 0);
+    assert!(Rule::ALL.iter().all(|rule| rules.contains(rule.title())));
+    assert!(simulate("rules s21", 0).starts_with("S21 durable quorum: "));
+    assert!(simulate("rules S999", 2).starts_with("there is no rule `S999`; "));
+    assert!(simulate("rules --promises", 0).contains("not too early: "));
+    let faults = simulate("faults --list", 0);
+    assert!(sim::catalogue().iter().all(|it| faults.contains(it.name)));
+}
+
 #[test]
 fn fleet_reports_checks_by_rule_and_resumes_at_the_next_seed() {
     let text = simulate("fleet --out fleet --runs 3 --from 10", 0);
@@ -49,12 +69,13 @@ fn fleet_reports_checks_by_rule_and_resumes_at_the_next_seed() {
     assert!(page.expect("a report").contains(Rule::WriteResult.title()));
 }
 
-/// The page in this directory, and the arguments of the commands that it prints.
+/// The page in this directory, and the arguments of its commands that run something.
 fn report_in(directory: &str) -> (String, Vec<String>) {
     let page = fs::read_to_string(format!("{DIRECTORY}/{directory}/report.html"));
     let page = page.expect("a report");
     let commands = page.split("cargo xtask simulate ").skip(1);
     let commands = commands.filter_map(|rest| rest.split(['\n', '<']).next());
+    let commands = commands.filter(|command| !command.starts_with("rules"));
     let commands = commands.map(str::to_owned).collect();
     (page, commands)
 }
@@ -147,7 +168,7 @@ fn a_failed_scenario_prints_its_verdict_its_events_and_its_command_once() {
         "ensemble 3 servers 1 clients\nwhen s1 applied 9.9: crash s1\nfaults end at 1s\n";
     fs::write(format!("{DIRECTORY}/fails.zks"), scenario).expect("the directory is writable");
     let text = simulate("--scenario fails.zks", 15);
-    for part in ["FAILED", "is leading epoch 1", "cargo xtask"] {
+    for part in ["FAILED", "is leading epoch 1", "cargo xtask simulate --"] {
         assert_eq!(text.matches(part).count(), 1, "{text}");
     }
     assert!(text.ends_with("cargo xtask simulate --scenario fails.zks\n"));

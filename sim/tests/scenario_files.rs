@@ -4,6 +4,7 @@
 use crate::helpers::{counter, options};
 use sim::{Mechanisms, Profile, Scenario, Verdict};
 use std::path::{Path, PathBuf};
+use xtask::mutants::{Killer, Table};
 
 fn scenarios() -> Vec<PathBuf> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios");
@@ -82,7 +83,7 @@ fn every_scenario_states_its_point() {
     );
 }
 
-/// No other test that `faults.md` cites has a torn record, and no transcript shows one.
+/// No other test that `faults.txt` cites has a torn record, and no transcript shows one.
 #[test]
 fn the_power_loss_before_the_sync_tears_a_record() {
     let text = include_str!("../scenarios/recovery/power-goes-everywhere-before-the-sync.zks");
@@ -102,10 +103,10 @@ fn every_regression_scenario_names_a_mutant() {
 #[test]
 fn every_scenario_in_the_table_of_mutants_names_its_mutant() {
     let files = scenarios();
-    let rows = include_str!("../mutants.md").lines().filter_map(|row| {
-        let (mutant, rest) = row.strip_prefix("| `")?.split_once('`')?;
-        let (name, _) = rest.split_once("| scenario `")?.1.split_once('`')?;
-        Some((mutant, format!("{name}.zks")))
+    let table = Table::load().unwrap();
+    let rows = table.rows().iter().filter_map(|row| match &row.killer {
+        Killer::Scenario(name) => Some((&*row.name, format!("{name}.zks"))),
+        Killer::Rule(_) | Killer::Tests(_) => None,
     });
     let rows = Vec::from_iter(rows);
     assert!(!rows.is_empty());

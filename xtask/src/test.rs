@@ -28,7 +28,7 @@ These options run a part of the tests, and no seeds. They reuse the same build.
   --test NAME           Only this integration test binary; may be repeated
   --doc                 Only the doctests
   --only NAME           Only the tests with NAME in their path; add -p to build less
-  --mutant NAME         Run consistency properties against a deliberate bug from sim/mutants.md,
+  --mutant NAME         Run consistency properties against a deliberate bug from sim/mutants.txt,
                         and save no failing case; needs -p vivarium-sim --only consistency::";
 
 /// The package and the module of the tests that can run against a mutant.

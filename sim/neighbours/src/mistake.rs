@@ -144,7 +144,15 @@ impl Mistake {
     }
 
     /// Whether a crash or a partition would still leave the servers a way to tell which history is
-    /// the right one.
+    /// the right one. Nothing else fails:
+    ///
+    /// - while a fork's volume is mounted, until the ensemble has committed a write of its own. A
+    ///   fork of an idle ensemble looks like its continuation.
+    /// - while an ensemble shrinks to one server and grows again, because the other servers are a
+    ///   majority with old data.
+    /// - while volumes are copied, or until the restored ensemble first serves. An election would
+    ///   give a copy an epoch that the others cannot verify.
+    /// - while a config file lacks a voter, because its server could be elected with that list.
     pub(crate) fn tolerates_faults(&self, site: &mut Site) -> bool {
         if let Stage::Returned { server, .. } | Stage::Swapped { server, .. } = self.stage {
             return site.servers[server].is_serving()

@@ -525,7 +525,7 @@ fn share_a_leader(roles: &[Option<Role>]) -> bool {
     })
 }
 
-/// The name under which reports and `sim/faults.md` list a fault.
+/// The name under which reports and `sim/faults.txt` list a fault.
 #[expect(clippy::wildcard_enum_match_arm, reason = "no other fault is played")]
 fn counter(fault: &Fault, machines: &Machines) -> &'static str {
     match fault {

@@ -239,7 +239,7 @@ faults! {
     }
 }
 
-// `Variant = "counter in reports", relative weight, fewest servers;`. `sim/faults.md` describes each counter.
+// `Variant = "counter in reports", relative weight, fewest servers;`. `sim/faults.txt` describes each counter.
 fault_kinds! {
     Processes {
         ProcessCrash = "process crash", 10, 1;

@@ -1,10 +1,7 @@
 //! Mutation testing. A mutant is a deliberate bug, written with `mutant!` and listed in
-//! `sim/mutants.md`. Each is enabled in turn, and is "killed" if a test fails or a simulation run
+//! `sim/mutants.txt`. Each is enabled in turn, and is "killed" if a test fails or a simulation run
 //! violates a rule (an invariant).
 
-mod table;
-
-use self::table::Table;
 use crate::process::{cargo, output, program, root, with_mutants};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
@@ -12,11 +9,13 @@ use serde::Deserialize;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs;
+use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::{Mutex, mpsc};
 use std::thread;
 use std::time::Instant;
+use xtask::mutants::{Killer, Table};
 use xtask::probes;
 
 /// Twenty mutants that are detected quickly, from many crates and by many rules.
@@ -46,6 +45,9 @@ const QUICK: [&str; 20] = [
 /// Which mutants to try, and how.
 #[derive(Args)]
 pub(crate) struct Options {
+    /// Print the mutants, with what each breaks and what detects it, and try none.
+    #[arg(long, exclusive = true)]
+    list: bool,
     /// The CPU time after which a mutant counts as a survivor. The default is 60, or no limit with
     /// --seeds.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
@@ -74,7 +76,7 @@ pub(crate) struct Options {
     /// How many mutants to try in parallel. The default is the number of cores.
     #[arg(long)]
     jobs: Option<usize>,
-    /// Write the rules that killed them into sim/mutants.md.
+    /// Write the rules that killed them into sim/mutants.txt.
     #[arg(long, conflicts_with = "profile")]
     bless: bool,
     /// Print one JSON object per mutant instead of text.
@@ -114,11 +116,15 @@ struct Kill {
 
 /// Fails if a mutant survives.
 pub(crate) fn run(options: &Options) -> Result<ExitCode> {
-    let mut mutants = mutants()?;
     let table = Table::load()?;
+    if options.list {
+        return list(&table);
+    }
+    let mut mutants = mutants()?;
     // A scenario takes no time, and an unrelated change can keep it from reaching its bug.
-    let is_quick =
-        |name: &&String| QUICK.contains(&name.as_str()) || table.scenario(name).is_some();
+    let is_quick = |name: &&String| {
+        QUICK.contains(&name.as_str()) || matches!(table.killer(name), Some(Killer::Scenario(_)))
+    };
     let quick: Vec<String> = mutants.keys().filter(is_quick).cloned().collect();
     let only = if options.quick { &quick } else { &options.only };
     for name in only {
@@ -173,6 +179,14 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     } else {
         ExitCode::FAILURE
     })
+}
+
+fn list(table: &Table) -> Result<ExitCode> {
+    match write!(io::stdout(), "{table}") {
+        // A reader such as `head` may close the pipe.
+        Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(error.into()),
+        Ok(()) | Err(_) => Ok(ExitCode::SUCCESS),
+    }
 }
 
 fn print(options: &Options, outcome: &Outcome) {
@@ -232,12 +246,12 @@ fn in_parallel(
                         return;
                     };
                     let started = Instant::now();
-                    let search = match (table.tested_by(&name), table.scenario(&name)) {
-                        (Some(tested), _) if !options.count => search_tests(&name, tested),
-                        (_, Some(scenario)) if !options.count => {
+                    let search = match table.killer(&name).filter(|_| !options.count) {
+                        Some(Killer::Tests(tested)) => search_tests(&name, tested),
+                        Some(Killer::Scenario(scenario)) => {
                             search_scenario(simulator, &name, scenario)
                         }
-                        _ => search_runs(options, simulator, &name),
+                        Some(Killer::Rule(_)) | None => search_runs(options, simulator, &name),
                     };
                     let outcome = search.map(|search| Outcome {
                         name,
@@ -373,8 +387,8 @@ fn mutants() -> Result<BTreeMap<String, String>> {
 
 #[cfg(test)]
 mod tests {
-    use super::table::TABLE;
     use super::*;
+    use xtask::mutants::TABLE;
 
     #[test]
     fn the_table_lists_the_mutants_of_the_sources_and_so_the_quick_ones() {
@@ -383,7 +397,7 @@ mod tests {
             assert!(defined.contains_key(name), "{name}");
         }
         let table = Table::load().unwrap();
-        let listed: BTreeSet<&str> = table.names().collect();
+        let listed: BTreeSet<&str> = table.rows().iter().map(|row| &*row.name).collect();
         let defined: BTreeSet<&str> = defined.keys().map(String::as_str).collect();
         let mismatched: Vec<_> = listed.symmetric_difference(&defined).collect();
         assert!(

@@ -44,8 +44,9 @@ mod tests {
 
     #[test]
     fn every_listed_mutant_is_known() {
-        let rows = include_str!("../../../../sim/mutants.md").lines();
-        let names = Vec::from_iter(rows.filter_map(|it| it.strip_prefix("| `")?.split('`').next()));
+        let lines = include_str!("../../../../sim/mutants.txt").lines();
+        let rows = lines.filter(|it| !it.starts_with('#'));
+        let names = Vec::from_iter(rows.filter_map(|it| Some(it.split_once('|')?.0.trim())));
         assert!(names.len() > 100);
         for name in names {
             assert_eq!(nearest(name), Some(name));

@@ -1,5 +1,5 @@
 //! Draws faults that separate two frames of one step: the receiver gets the first, and never the
-//! second.
+//! second. A rare pair of frames is separated about as often as a common one.
 
 use super::Nemesis;
 use super::draw::Draw;

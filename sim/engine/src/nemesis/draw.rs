@@ -1,4 +1,8 @@
 //! Draws the arguments that many faults share: targets, durations and crashes.
+//!
+//! Half of all durations are drawn around a timeout (failover, `syncLimit`, `initLimit` or session),
+//! and the rest in ticks. In four runs of five, the first fault follows within about a tick of the
+//! first leader; in the others it may hit the bootstrap.
 
 use crate::ensemble::Ensemble;
 use crate::event::{Aim, Event};

@@ -1,4 +1,6 @@
-//! Draws a fault that follows a write whose size is near a limit.
+//! Draws a fault that follows a write whose size is near a limit. With `sizes_near_limits`, some
+//! values make their request or record end within 100 bytes of a sector, segment, batch, window,
+//! chunk, frame or the memory limit. A server may then crash.
 
 use super::Nemesis;
 use super::draw::Draw;

@@ -1,5 +1,10 @@
 //! A careless operator, who restarts any server with any member list, and later undoes the edits.
-//! The ensemble may stop serving meanwhile, but must stay safe.
+//! The ensemble may stop serving meanwhile, but must stay safe:
+//!
+//! - An epoch has one leader, and the servers that have its marker intersect every quorum of the
+//!   previous epoch.
+//! - An acknowledged write is durable on a quorum of its leader's list, and every tree that is
+//!   served later has it.
 
 use super::{Mistake, Pending, Stage};
 use crate::server::Server;

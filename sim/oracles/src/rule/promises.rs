@@ -1,11 +1,11 @@
 //! The documented promises about sessions, watches, locks and time, each with the rules that check
-//! it. The last table of `sim/oracles.md` is generated from this one.
+//! it. `cargo xtask simulate rules --promises` prints them.
 
 use self::Check::{Between, Rules, Test};
 use super::Rule::{self, *};
-use std::fs;
+use std::fmt;
 
-enum Check {
+pub(super) enum Check {
     Rules(&'static [Rule]),
     /// A promise about time: the rules for its earliest moment, and those for its latest.
     Between(&'static [Rule], &'static [Rule]),
@@ -14,7 +14,7 @@ enum Check {
 }
 
 #[rustfmt::skip]
-const PROMISES: &[(&str, &[(&str, Check)])] = &[
+pub(super) const PROMISES: &[(&str, &[(&str, Check)])] = &[
     ("guarantees", &[
         ("a session's requests take effect in order, also across connections",
             Rules(&[SessionOrder, WriteOrder])),
@@ -145,7 +145,7 @@ const PROMISES: &[(&str, &[(&str, Check)])] = &[
         ("watches of several kinds on one path work with Apache 3.6 to 3.8",
             Test("crates/client-core/src/tests/mixed_watches.rs", "listeners_get_the_same_events_from_every_release")),
     ]),
-    ("`session`", &[
+    ("session", &[
         ("`Expiry` ends a session within a tick after its timeout",
             Between(&[NoEarlyExpiry], &[SilentSession, DeadlineFromActivity])),
         ("`LocalTable` does so for local and read-only sessions",
@@ -169,31 +169,36 @@ const PROMISES: &[(&str, &[(&str, Check)])] = &[
     ]),
 ];
 
-pub(super) const HEADER: &str = "| source | promise | checked by |";
-
-pub(super) fn table() -> String {
-    let ids = |rules: &[Rule]| Vec::from_iter(rules.iter().map(|rule| rule.id())).join(", ");
-    let mut lines = vec![HEADER.to_owned(), "| --- | --- | --- |".to_owned()];
-    for (source, promises) in PROMISES {
-        for (promise, check) in *promises {
-            let check = match *check {
-                Rules(rules) => ids(rules),
-                Between(early, late) => {
-                    format!("not too early: {}; not too late: {}", ids(early), ids(late))
-                }
-                Test(file, name) => format!("no rule; [a test](../{file}), `{name}`"),
-            };
-            lines.push(format!("| {source} | {promise} | {check} |"));
+impl Check {
+    pub(super) fn includes(&self, rule: Rule) -> bool {
+        match *self {
+            Rules(rules) => rules.contains(&rule),
+            Between(early, late) => early.contains(&rule) || late.contains(&rule),
+            Test(..) => false,
         }
     }
-    lines.join("\n")
+}
+
+impl fmt::Display for Check {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ids = |rules: &[Rule]| Vec::from_iter(rules.iter().map(|rule| rule.id())).join(", ");
+        match *self {
+            Rules(rules) => write!(f, "checked by: {}", ids(rules)),
+            Between(early, late) => {
+                let (early, late) = (ids(early), ids(late));
+                write!(f, "not too early: {early}; not too late: {late}")
+            }
+            Test(file, name) => write!(f, "no rule; the test `{name}` in {file}"),
+        }
+    }
 }
 
 #[test]
 fn a_promise_without_a_rule_names_a_test_that_exists() {
     for (promise, check) in PROMISES.iter().flat_map(|(_, promises)| *promises) {
         if let Test(file, name) = check {
-            let text = fs::read_to_string(format!("{}/../../{file}", env!("CARGO_MANIFEST_DIR")));
+            let text =
+                std::fs::read_to_string(format!("{}/../../{file}", env!("CARGO_MANIFEST_DIR")));
             let exists = text.is_ok_and(|text| text.contains(&format!("fn {name}(")));
             assert!(exists, "{file} has no test {name}, for \"{promise}\"");
         }

@@ -138,13 +138,13 @@ pub enum StormKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Task {
-    /// Writing its own snapshot, and listing that in the manifest.
+    /// Writing its own snapshot, syncing and renaming it, and listing it in the manifest.
     Snapshot,
-    /// Reading a snapshot for a learner.
+    /// Reading each chunk of a snapshot for a learner.
     Send,
     /// Storing the chunks of its leader's snapshot.
     Receive,
-    /// Making that snapshot durable, in place of its log.
+    /// Syncing and renaming that snapshot, and listing it in the manifest, in place of its log.
     Install,
     /// Reading it back, because the memory cannot hold two trees.
     Reload,

@@ -27,7 +27,7 @@ pub(crate) struct Options {
     /// Read a saved trace instead of running a seed.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seed", "seeds", "profile", "settings", "noise", "mutant"])]
     trace: Option<PathBuf>,
-    /// Turn on a deliberate bug from sim/mutants.md.
+    /// Turn on a deliberate bug from sim/mutants.txt.
     #[arg(long, value_name = "NAME", value_parser = crate::mutant::name)]
     mutant: Option<String>,
     /// Run these commands, separated by `;`, instead of reading standard input. The command

@@ -3,20 +3,24 @@
 
 use sim::Report;
 use sim::story::{COMMAND_PREFIX, RULE_PREFIX};
+use sim_oracles::rule::{Rule, listing};
 
 pub(crate) fn rule(report: &Report) -> &str {
     report.rule.as_deref().unwrap_or_default()
 }
 
-/// Indents a story (the lines that describe a failure), and leaves out its rule and command.
+/// Indents a story (the lines that describe a failure), and leaves out its command. The caller has
+/// printed the rule, so that line says how to look it up instead.
 pub(crate) fn details(story: &[String]) -> String {
-    let is_detail =
-        |line: &&String| !line.starts_with(RULE_PREFIX) && !line.starts_with(COMMAND_PREFIX);
-    story
-        .iter()
-        .filter(is_detail)
-        .flat_map(|line| ["  ", line, "\n"])
-        .collect()
+    let lines = story.iter().filter(|it| !it.starts_with(COMMAND_PREFIX));
+    let lines = lines.filter_map(|line| match line.strip_prefix(RULE_PREFIX) {
+        Some(rule) => {
+            let command = listing::command(Rule::parse(rule)?);
+            Some(format!("  {RULE_PREFIX}see `{command}`\n"))
+        }
+        None => Some(format!("  {line}\n")),
+    });
+    lines.collect()
 }
 
 pub(crate) fn command(report: &Report) -> &str {

@@ -1,4 +1,4 @@
-//! `simulate faults`: counts how often each fault in the catalogue, `sim/faults.md`, occurs in a
+//! `simulate faults`: counts how often each fault in the catalogue, `sim/faults.txt`, occurs in a
 //! range of seeds.
 
 use crate::exit;
@@ -13,6 +13,9 @@ use std::process::ExitCode;
 
 #[derive(Args)]
 pub(crate) struct Options {
+    /// Print the kinds of fault, with their counters, tests and required reactions, and run nothing.
+    #[arg(long, exclusive = true)]
+    list: bool,
     /// Seeds to run with each of the profiles swarm, lite and neighbours, from A up to but not
     /// including B.
     #[arg(long, value_name = "A..B", value_parser = range, default_value = "0..2000")]
@@ -39,6 +42,10 @@ struct Row {
 /// Prints the counts for the profiles `swarm`, `lite` and `neighbours`. Fails if a fault never
 /// occurred or a run failed.
 pub(crate) fn run(options: &Options) -> ExitCode {
+    if options.list {
+        print!("{}", sim::CATALOGUE);
+        return ExitCode::SUCCESS;
+    }
     let single_seed = options.seed.map(|seed| seed..=seed);
     let seeds = single_seed.unwrap_or_else(|| options.seeds.clone());
     let jobs = options.jobs.unwrap_or_else(cores).max(1);

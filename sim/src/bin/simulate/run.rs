@@ -34,7 +34,7 @@ pub(crate) struct Options {
     /// The directory for diagrams of failures.
     #[arg(long, value_name = "FOLDER", hide = true)]
     pictures: Option<PathBuf>,
-    /// Turn on a deliberate bug from sim/mutants.md, and stop at the first seed that detects it.
+    /// Turn on a deliberate bug from sim/mutants.txt, and stop at the first seed that detects it.
     #[arg(long, value_name = "NAME", value_parser = mutant::name)]
     pub(crate) mutant: Option<String>,
     /// Try this seed first.

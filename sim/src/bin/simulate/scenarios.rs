@@ -27,7 +27,7 @@ pub(crate) struct ShrinkOptions {
     /// Stop reducing after this many seconds.
     #[arg(long, value_name = "N", default_value_t = 60)]
     seconds: u64,
-    /// Turn on a deliberate bug from sim/mutants.md.
+    /// Turn on a deliberate bug from sim/mutants.txt.
     #[arg(long, value_name = "NAME", value_parser = crate::mutant::name)]
     mutant: Option<String>,
     /// Write the reduced scenario to this file.

@@ -16,7 +16,7 @@ pub(crate) struct Options {
     /// Scenario files, or folders of them. The default is sim/scenarios.
     #[arg(value_name = "PATH")]
     paths: Vec<PathBuf>,
-    /// Turn on a deliberate bug from sim/mutants.md.
+    /// Turn on a deliberate bug from sim/mutants.txt.
     #[arg(long, value_name = "NAME", value_parser = crate::mutant::name)]
     mutant: Option<String>,
 }

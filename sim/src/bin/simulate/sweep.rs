@@ -1,6 +1,6 @@
 //! `simulate sweep`: repeats a fixed run, crashing the servers at a different step each time.
 
-use crate::{diagrams, exit, internal_error, now, usage_error};
+use crate::{diagrams, exit, failure, internal_error, now, usage_error};
 use clap::Args;
 use serde::Serialize;
 use sim::{Boundary, CrashRun, Sweep, SweepCounts, Tracing, Unsynced, Verdict};
@@ -31,7 +31,7 @@ pub(crate) struct Options {
     /// How many runs to execute in parallel.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=64))]
     jobs: u64,
-    /// Turn on a deliberate bug from sim/mutants.md.
+    /// Turn on a deliberate bug from sim/mutants.txt.
     #[arg(long, value_name = "NAME", value_parser = crate::mutant::name)]
     mutant: Option<String>,
     /// Stop at the first failure.
@@ -174,9 +174,8 @@ fn print_failures(failures: &[CrashRun], options: &Options, directory: &Path) {
     }
     for crash in failures.iter().take(STORIES_MAX) {
         println!("\n{}", description(crash));
-        for line in &crash.report.story {
-            println!("  {line}");
-        }
+        println!("{}", failure::rule(&crash.report));
+        print!("{}", failure::details(&crash.report.story));
         if options.at.is_some() {
             match save_diagrams(crash, directory) {
                 Ok(files) => files

@@ -26,7 +26,7 @@ pub(crate) struct Totals {
     client_ops: u64,
     txns: u64,
     rules: Tally,
-    /// How often each kind of fault was injected, by its heading in `sim/faults.md`.
+    /// How often each kind of fault was injected, by its heading in `sim/faults.txt`.
     faults: BTreeMap<&'static str, BTreeMap<&'static str, u64>>,
     /// Combines the trace hashes, in the order of the seeds.
     trace_hash: u128,
@@ -84,7 +84,7 @@ impl Totals {
         } else {
             KINDS_NAMED
         };
-        let mut lines = "Faults injected (sim/faults.md):\n".to_owned();
+        let mut lines = "Faults injected (sim/faults.txt):\n".to_owned();
         for (family, kinds) in &self.faults {
             let mut kinds: Vec<(&str, u64)> = kinds.iter().map(|(name, n)| (*name, *n)).collect();
             kinds.sort_by_key(|(_, times)| std::cmp::Reverse(*times));
@@ -108,7 +108,10 @@ impl Totals {
         let mut rules = Rule::ALL.to_vec();
         rules.retain(|rule| rule.family() != Family::Harness && self.rules.checked(*rule) > 0);
         rules.sort_by_key(|rule| (rule.family(), std::cmp::Reverse(self.rules.checked(*rule))));
-        let mut text = format!("Checked {} rules (sim/oracles.md):\n", rules.len());
+        let mut text = format!(
+            "Checked {} rules (`cargo xtask simulate rules` lists them):\n",
+            rules.len()
+        );
         for family in rules.chunk_by(|a, b| a.family() == b.family()) {
             let names: Vec<&str> = family
                 .iter()

@@ -13,6 +13,7 @@ use sim::Profile;
 use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
+use xtask::mutants::{Killer, Table};
 
 /// Every profile gets at least this share, in per mille: a sample misses the bugs that only it can
 /// find.
@@ -52,8 +53,7 @@ pub(crate) fn run(options: &Options) -> ExitCode {
 
 fn regenerate(options: &Options) -> Result<(), String> {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let page = fs::read_to_string(directory.join("mutants.md"))
-        .map_err(|error| format!("cannot read sim/mutants.md: {error}"))?;
+    let mutants = Table::load().map_err(|error| format!("{error:#}"))?;
     let seconds = f64::from(options.seconds);
     let timing_seconds = seconds * TIMING_PART / Profile::FLEET.len() as f64;
     let equal = Profile::FLEET.map(|profile| Weight {
@@ -65,7 +65,7 @@ fn regenerate(options: &Options) -> Result<(), String> {
     let mut first_seed = options.from;
     let mut killers = Vec::new();
     for mutant in for_cpu_seconds(
-        shuffled_mutants(&page, options.from),
+        shuffled_mutants(&mutants, options.from),
         seconds * (1.0 - TIMING_PART),
     ) {
         // A new schedule starts with the cheap runs, so a profile pays for the length of its runs.
@@ -110,12 +110,11 @@ fn run_ms(profile: Profile, first_seed: u64, seconds: f64) -> u64 {
     (average.round() as i64).unsigned_abs().max(1)
 }
 
-/// The mutants of `sim/mutants.md`, except those that are left to their crate's tests.
-fn shuffled_mutants(page: &str, seed: u64) -> Vec<&str> {
-    let rows = page.lines().filter(|row| !row.contains("| tests of `"));
-    let mut names: Vec<&str> = rows
-        .filter_map(|row| row.strip_prefix("| `")?.split('`').next())
-        .collect();
+/// The mutants, except those that are left to their crate's tests.
+fn shuffled_mutants(table: &Table, seed: u64) -> Vec<&str> {
+    let rows = table.rows().iter();
+    let rows = rows.filter(|row| !matches!(row.killer, Killer::Tests(_)));
+    let mut names: Vec<&str> = rows.map(|row| &*row.name).collect();
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     names.sort_by_cached_key(|_| random.next_u64());
     names

@@ -13,7 +13,7 @@ pub(super) const TICK: Micros = 2 * SECOND;
 impl Settings {
     /// Authentication, reconfiguration, observers and linearizable reads stay as drawn, because no
     /// default run would reach them otherwise. So does the segment size: a simulated disk holds
-    /// every preallocated byte in memory.
+    /// every preallocated byte in memory. These runs also enable TTL znodes and all four-letter words.
     pub(super) fn use_defaults(&mut self) {
         self.init_limit = 10;
         self.sync_limit = 5;

@@ -159,7 +159,7 @@ mod tests {
         let mut failure = failing(3, 20, "a");
         failure.story.insert(0, format!("rule: {}", failure.rule));
         let text = failure.to_string();
-        for part in [&failure.rule, "synthetic", "cargo xtask"] {
+        for part in [&failure.rule, "synthetic", "cargo xtask simulate --"] {
             assert_eq!(text.matches(part).count(), 1, "{text}");
         }
     }

@@ -1,5 +1,5 @@
-//! Counts how often each rule (an invariant in `sim/oracles.md`) was checked, or excused: skipped
-//! for a stated reason.
+//! Counts how often each rule (an invariant) was checked, or excused: skipped for
+//! a stated reason.
 
 use serde::{Deserialize, Serialize};
 use sim_oracles::rule::{Family, Rule, Tally};
@@ -58,7 +58,7 @@ impl Rules {
         }
     }
 
-    /// In the order of `sim/oracles.md`.
+    /// In the order of the rule table.
     pub(super) fn rows(&self) -> Vec<&Row> {
         let mut rows = Vec::from_iter(self.0.values());
         rows.sort_by_cached_key(|row| Rule::ALL.iter().position(|rule| rule.id() == row.id));
@@ -75,7 +75,7 @@ impl Rules {
     pub(super) fn table(&self) -> String {
         let mut lines = vec![format!(
             "{:<40} {:>12} {:>10}\n",
-            "Rule (sim/oracles.md)", "checked", "excused"
+            "Rule (cargo xtask simulate rules)", "checked", "excused"
         )];
         for row in self.rows() {
             lines.push(format!(

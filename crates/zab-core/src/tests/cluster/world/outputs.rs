@@ -182,8 +182,8 @@ impl World {
         });
     }
 
-    /// Checks that a message claims only what the sender's disk holds (`sim/oracles.md`, S18
-    /// to S20).
+    /// Checks that a message claims only what the sender's disk holds (the simulator's rules
+    /// S18 and S20).
     fn check_send(&mut self, id: ServerId, link: LinkId, message: &Message) {
         let image = &self.nodes[&id].disk.image;
         match message {

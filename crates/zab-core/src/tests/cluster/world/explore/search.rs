@@ -1,5 +1,9 @@
 //! Searches one scope. The search is breadth first, so the first violation needs the fewest
-//! choices. It remembers a 64-bit hash of each state in which there is a choice.
+//! choices. It remembers a 64-bit hash of each state in which there is a choice, so the chance
+//! that a whole search skips one is below one in a million.
+//!
+//! It does not use `stateright`, which expects properties as predicates, while this cluster reports
+//! a violation by panicking.
 
 use super::super::RareRule;
 use super::moves::{Move, State};
@@ -11,6 +15,7 @@ use std::vec::Vec;
 
 #[derive(Default)]
 pub(super) struct Report {
+    /// States in which only one event can follow are not counted.
     pub(super) states: usize,
     pub(super) executed: BTreeSet<RareRule>,
     pub(super) has_reached_goal: bool,
