@@ -91,7 +91,8 @@ impl Links {
         } else {
             (members(&Link::is_synchronised), "established its epoch")
         };
-        self.require(Rule::PromptJoin, !quorums.is_quorum(known, ready), || {
+        let is_enough = quorums.is_enough_for_epoch(self.server, ready);
+        self.require(Rule::PromptJoin, !is_enough, || {
             format!("has not {omission}, although [{}] are ready", names(ready))
         })
     }

@@ -278,7 +278,8 @@ impl Links {
         let (agreeing, candidate) = (peers | bit(self.server), index_of(ServerId(own.1.2)));
         let known = quorums.known(self.server);
         let earlier = self.voting.agreement.take();
-        if peers == 0 || agreeing & bit(candidate) == 0 || !quorums.is_quorum(known, agreeing) {
+        let is_enough = quorums.is_enough_for_epoch(self.server, agreeing);
+        if peers == 0 || agreeing & bit(candidate) == 0 || !is_enough {
             return Ok(());
         }
         let agreement = earlier
