@@ -5,7 +5,7 @@ use crate::support::*;
 use replica::io::Input;
 use replica::{Config, ConnectLimits, LargeRequestLimits, Limits, Notice, WhenStale};
 use std::time::Duration;
-use zk_proto::{AuthPacket, ReadOp, Request, Response};
+use zk_proto::{AuthPacket, ReadOp, Request, Response, SetWatches};
 
 #[test]
 fn a_small_request_for_gigabytes_is_refused() {
@@ -396,6 +396,33 @@ fn the_handshake_timeout_is_configurable() {
     server.advance(Duration::from_millis(1));
     assert_eq!(server.closed, [conn]);
     assert_explained(&mut server.notices, "which is 300 ms");
+}
+
+#[test]
+fn the_large_request_limit_keeps_no_client_from_restoring_its_watches() {
+    // A persistent watch makes it a `setWatches2`.
+    for persistent in [vec![], vec!["/".into()]] {
+        let mut server = limited(Limits {
+            large_requests: Some(LargeRequestLimits {
+                above_bytes: 1_000,
+                bytes_max: 2_500,
+            }),
+            ..Limits::default()
+        });
+        let mut client = server.connect();
+        let watches = Request::SetWatches(SetWatches {
+            relative_zxid: 0,
+            data: vec![],
+            exist: Vec::from_iter((0..30).map(|it| format!("/{it:0100}").into())),
+            child: vec![],
+            persistent,
+            persistent_recursive: vec![],
+        });
+        send(&mut server, &mut client, &[watches]);
+        server.run();
+        assert_eq!(server.receive_codes(&mut client), [0]);
+        assert_eq!(server.closed, []);
+    }
 }
 
 #[test]

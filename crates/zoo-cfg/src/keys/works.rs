@@ -261,7 +261,7 @@ pub const TOPICS: &[Topic] = &[
                 "largeRequestMaxBytes",
                 Reads::Integer,
                 "104857600",
-                "Maximum total size of large requests in progress. A request that exceeds it closes its connection.",
+                "Maximum total size of large requests in progress. A request that exceeds it closes its connection, unless it restores watches.",
             ),
             property(
                 "connection_throttle_tokens",
