@@ -31,6 +31,12 @@ impl Form {
         if data.is_empty() {
             return Some(0);
         }
+        mutant!(
+            "counter-is-little-endian",
+            if self == Form::Long {
+                return Some(i64::from_le_bytes(data.try_into().ok()?));
+            }
+        );
         match self {
             Form::Text => core::str::from_utf8(data).ok()?.parse().ok(),
             Form::Int => Some(i32::from_be_bytes(data.try_into().ok()?).into()),
@@ -49,6 +55,12 @@ impl Form {
 
     /// Encodes a number. Returns `None` if it does not fit.
     fn write(self, number: i64) -> Option<Vec<u8>> {
+        mutant!(
+            "counter-is-little-endian",
+            if self == Form::Long {
+                return Some(number.to_le_bytes().into());
+            }
+        );
         match self {
             Form::Text => Some(number.to_string().into_bytes()),
             Form::Int => Some(i32::try_from(number).ok()?.to_be_bytes().into()),
