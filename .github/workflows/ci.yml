@@ -156,7 +156,7 @@ jobs:
           fetch-depth: 0
       - run: rustup toolchain install
       - uses: Swatinem/rust-cache@v2
-      - run: cargo install --locked cargo-semver-checks@0.51.0
+      - run: cargo install --locked cargo-semver-checks@0.52.0
       # This lists the breaks for the changelog. They are no failure.
       - run: cargo semver-checks --baseline-rev 2780dfb --release-type minor
         continue-on-error: true

@@ -13,7 +13,7 @@ Build a Debian package and a Python wheel in target/package, and delete the earl
 
 Usage: cargo xtask package
 
-Needs dpkg-deb and Python 3.9 or newer. See xtask/packaging/README.md.";
+Needs dpkg-deb and Python 3.15 or newer. See xtask/packaging/README.md.";
 
 pub(crate) fn run(args: Parser) -> Result<ExitCode> {
     if !read_options(args, HELP, |_, _| Ok(false))? {
@@ -23,7 +23,7 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
     ensure!(exists("dpkg-deb"), "dpkg-deb not found: install dpkg");
     ensure!(
         exists("python3"),
-        "python3 not found: install Python 3.9 or newer"
+        "python3 not found: install Python 3.15 or newer"
     );
     let built = build_fastest("vivarium", "vivarium")?;
     let folder = target().join("package");

@@ -23,7 +23,7 @@ pub(crate) fn hand_over(
     if !Uid::effective().is_root() {
         return Ok(());
     }
-    let log_dir = Some((log_dir, None)).filter(|_| !is_same_directory(data_dir, log_dir));
+    let log_dir = (!is_same_directory(data_dir, log_dir)).then_some((log_dir, None));
     for (directory, more) in [(data_dir, more)].into_iter().chain(log_dir) {
         let failed = MoveError::file("change the owner of the new files in", directory);
         let owner = Uid::from_raw(hand_over_in(directory, more).map_err(failed)?);

@@ -282,7 +282,7 @@ const DATA: [&[u8]; 7] = [
 fn op(kind: u8, path: &'static str, detail: u8, argument: usize) -> Op<'static> {
     let number = i32::try_from(argument).expect("the argument is small");
     let raw = Some(Cow::Borrowed(path));
-    let data = Some(Cow::Borrowed(DATA[argument % DATA.len()])).filter(|_| detail % 8 != 7);
+    let data = (detail % 8 != 7).then_some(Cow::Borrowed(DATA[argument % DATA.len()]));
     match kind {
         0..=3 => Op::Create(CreateOp {
             call: match kind {

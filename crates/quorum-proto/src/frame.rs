@@ -170,8 +170,7 @@ fn read_members(body: &[u8]) -> Option<Membership> {
 }
 
 pub(crate) fn serialize(value: &impl Serialize, out: &mut Vec<u8>) {
-    let taken = core::mem::take(out);
-    *out = postcard::to_extend(value, taken).expect("writing to a vector cannot fail");
+    postcard::to_extend(value, out).expect("writing to a vector cannot fail");
 }
 
 fn decode_exact<'a, T: Deserialize<'a>>(

@@ -224,7 +224,7 @@ fn histories() {
 
     let bytes = parse("01 07020304  01 0108 0109 0a  01 01 00 0b  01 0c 010d");
     let outline: Outline = postcard::from_bytes(&bytes).unwrap();
-    assert_eq!(postcard::to_allocvec(&outline).unwrap(), bytes);
+    assert_eq!(postcard::to_vec(&outline).unwrap(), bytes);
     let (text, [write, after, committed, last]) =
         (format!("{outline:?}"), [9, 10, 11, 12].map(Zxid));
     for fields in [
@@ -246,6 +246,6 @@ fn histories() {
         Conflict::AheadOfLeader,
         Conflict::LostWrites,
     ];
-    assert_eq!(postcard::to_allocvec(&conflicts).unwrap(), [0, 1, 2, 3, 4]);
+    assert_eq!(postcard::to_vec(&conflicts).unwrap(), [0, 1, 2, 3, 4]);
     assert_eq!(postcard::from_bytes(&[0, 1, 2, 3, 4]), Ok(conflicts));
 }

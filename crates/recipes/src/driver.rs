@@ -227,7 +227,7 @@ impl<R: Recipe> Driver<R> {
     /// When [`DriverInput::Timeout`] is due, if the driver is waiting to retry.
     pub fn next_deadline(&self) -> Option<Instant> {
         let ((due, _), _) = self.delayed.first_key_value()?;
-        Some(*due).filter(|_| !self.is_over())
+        (!self.is_over()).then_some(*due)
     }
 
     /// Whether it still takes a reply or events for `ask`, or will ask to remove its watch.

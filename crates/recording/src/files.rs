@@ -116,7 +116,7 @@ impl Writer {
                         self.bytes + end.len() as u64,
                         self.bytes_max
                     );
-                    end = postcard::to_extend(&Entry::End(Ending::Full), end)
+                    postcard::to_extend(&Entry::End(Ending::Full), &mut end)
                         .expect("encoding into a Vec cannot fail");
                     return Some(
                         self.write_frame(&end)
@@ -216,7 +216,7 @@ mod tests {
 
     #[test]
     fn the_batch_that_passes_the_limit_keeps_the_entries_that_fit() {
-        let entry = postcard::to_allocvec(&Entry::Notice("ten bytes!")).unwrap();
+        let entry = postcard::to_vec(&Entry::Notice("ten bytes!")).unwrap();
         let batch = entry.repeat(3);
         for (room, kept) in [(0, 0), (entry.len(), 1), (batch.len() - 1, 2)] {
             assert_eq!(whole_entries(&batch, room as u64), entry.repeat(kept));

@@ -208,8 +208,7 @@ impl Recorder {
         if self.has_stopped {
             return;
         }
-        let taken = std::mem::take(&mut self.buffer);
-        self.buffer = postcard::to_extend(entry, taken).expect("encoding into a Vec cannot fail");
+        postcard::to_extend(entry, &mut self.buffer).expect("encoding into a Vec cannot fail");
     }
 }
 

@@ -313,7 +313,7 @@ fn edit(entries: &mut Vec<u8>, mut change: impl FnMut(&mut Entry<'_>)) {
     let mut edited = Vec::new();
     for_each(entries, |mut entry, _| {
         change(&mut entry);
-        edited.extend(postcard::to_allocvec(&entry).unwrap());
+        edited.extend(postcard::to_vec(&entry).unwrap());
     });
     *entries = edited;
 }

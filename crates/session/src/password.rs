@@ -54,8 +54,8 @@ impl Eq for PasswordHash {}
 pub fn password(id: SessionId) -> [u8; PASSWORD_BYTES] {
     let mut random = JavaRandom::new(id.0.cast_unsigned() ^ 0xB341_5C00);
     let mut bytes = [0; PASSWORD_BYTES];
-    for word in bytes.chunks_exact_mut(4) {
-        word.copy_from_slice(&random.next_word().to_le_bytes());
+    for word in bytes.as_chunks_mut().0 {
+        *word = random.next_word().to_le_bytes();
     }
     bytes
 }

@@ -301,7 +301,7 @@ fn a_voter_remembers_a_longer_grace_until_the_next_changes() {
 
 #[test]
 fn a_table_keeps_its_grace_on_the_wire() {
-    let bytes = postcard::to_allocvec(&silent_for(1, 3 * TICK, 3)).unwrap();
+    let bytes = postcard::to_vec(&silent_for(1, 3 * TICK, 3)).unwrap();
     assert_eq!(inherited_ms(&postcard::from_bytes(&bytes).unwrap()), 9_500);
 }
 

@@ -356,7 +356,7 @@ fn messages_survive_serialisation() {
     while voters.now_ms < 2_000 {
         voters.step();
         for (.., message) in &mut voters.in_flight {
-            let bytes = postcard::to_allocvec(message).unwrap();
+            let bytes = postcard::to_vec(message).unwrap();
             *message = postcard::from_bytes::<Message>(&bytes).unwrap();
         }
     }
@@ -401,7 +401,7 @@ fn two_reports_at_the_same_instant_differ() {
     let [first, second] = [(); 2].map(|()| {
         member.join(Epoch(1), server(0), now);
         assert_eq!(member.advance(now), []);
-        postcard::to_allocvec(&member.poll_message().unwrap()).unwrap()
+        postcard::to_vec(&member.poll_message().unwrap()).unwrap()
     });
     assert_ne!(first, second);
 }

@@ -129,8 +129,7 @@ fn text(attribute: &Attribute) -> Option<String> {
         }
         Tag::TeletexString => Some(value.iter().map(|byte| char::from(*byte)).collect()),
         Tag::BmpString => {
-            let units = value.chunks_exact(2);
-            let units = units.map(|pair| u16::from(pair[0]) << 8 | u16::from(pair[1]));
+            let units = value.as_chunks().0.iter().copied().map(u16::from_be_bytes);
             let chars = char::decode_utf16(units);
             Some(chars.map(|char| char.unwrap_or('\u{fffd}')).collect())
         }

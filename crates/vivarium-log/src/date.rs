@@ -15,7 +15,7 @@ impl Date {
     }
 
     /// As in ISO 8601: `2026-11-22T04:26:49.007Z`.
-    pub fn iso(&self) -> impl fmt::Display {
+    pub fn iso(&self) -> String {
         format!(
             "{}T{}.{:03}Z",
             self.0.date(),
@@ -47,13 +47,13 @@ mod tests {
     #[test]
     fn both_forms_show_the_same_moment() {
         let date = Date::of(WallTime(1_795_321_609_007));
-        assert_eq!(format!("{}", date.iso()), "2026-11-22T04:26:49.007Z");
+        assert_eq!(date.iso(), "2026-11-22T04:26:49.007Z");
         assert_eq!(format!("{}", date.log()), "2026-11-22 04:26:49.007Z");
     }
 
     #[test]
     fn a_time_beyond_the_calendar_is_clamped() {
         let date = Date::of(WallTime(i64::MAX));
-        assert_eq!(format!("{}", date.iso()), "9999-12-31T23:59:59.999Z");
+        assert_eq!(date.iso(), "9999-12-31T23:59:59.999Z");
     }
 }

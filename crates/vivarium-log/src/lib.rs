@@ -130,7 +130,7 @@ fn json_line(date: &Date, level: Level, text: &str) -> String {
     let mut message = about.map_or(text, |(_, message)| message).to_owned();
     loop {
         let mut line = json!({
-            "time": date.iso().to_string(),
+            "time": date.iso(),
             "level": level.to_string(),
             "message": message,
         });

@@ -86,7 +86,7 @@ mod tests {
     fn every_printed_time_can_be_pasted_back() {
         let date = Date::of(WallTime(AT));
         for text in [
-            format!("{}", date.iso()),
+            date.iso(),
             format!("{}", date.log()),
             server_metrics::java_date(WallTime(AT)),
             // The `Date` header of the admin server.

@@ -32,7 +32,7 @@ impl WarningFilter {
                 && matches!(event, ServerEvent::Replica(Notice::Role(role)) if serves(*role))
             {
                 has_served = true;
-                let _ = newcomers.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1));
+                let _ = newcomers.try_update(SeqCst, SeqCst, |left| left.checked_sub(1));
             }
             let is_short_wait = matches!(
                 event,

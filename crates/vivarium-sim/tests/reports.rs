@@ -93,8 +93,8 @@ fn old_writes_and_watches_of_the_last_znode_are_not_crowded_out() {
 
 /// Keeps the end of a report busy with znodes that have nothing to do with the failure.
 async fn chatter(client: Client) {
-    for number in 0.. {
-        let path = format!("/noise-{}", number % 50);
+    for number in (0..50).cycle() {
+        let path = format!("/noise-{number}");
         let _ = client.ensure_path(&path, &Acl::open()).await;
         runtime::sleep(SECOND / 5).await;
     }

@@ -1,14 +1,11 @@
 //! The binary's memory allocator, and how it gets memory from the kernel.
 
-use libmimalloc_sys::{mi_option_set_default, mi_option_t};
+use libmimalloc_sys::{mi_option_purge_delay, mi_option_set_default};
 use mimalloc::MiMalloc;
 
 /// A write allocates and frees a handful of small blocks; mimalloc makes it a third cheaper.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
-
-/// `mi_option_purge_delay` in `mimalloc.h`, for which the bindings have no name.
-const PURGE_DELAY: mi_option_t = 15;
 
 /// Call this before any thread is started.
 pub(crate) fn configure() {
@@ -32,6 +29,6 @@ pub(crate) fn configure() {
     #[expect(unsafe_code, reason = "mimalloc has no safe way to set an option")]
     // SAFETY: the call is not thread-safe, and there is no other thread yet.
     unsafe {
-        mi_option_set_default(PURGE_DELAY, 250);
+        mi_option_set_default(mi_option_purge_delay, 250);
     }
 }

@@ -273,7 +273,7 @@ mod tests {
         assert!(Position::checked(&segments, Zxid::ZERO, z(1, 4)).is_none());
         assert!(Position::checked(&segments, z(2, 1), z(2, 0)).is_none());
         for lasts in [vec![z(2, 1), z(1, 3)], vec![z(2, 1), z(2, 3)]] {
-            let words = postcard::to_allocvec(&lasts).unwrap();
+            let words = postcard::to_vec(&lasts).unwrap();
             let segments: EpochSegments = postcard::from_bytes(&words).unwrap();
             assert!(Position::checked(&segments, Zxid::ZERO, Zxid::ZERO).is_none());
         }

@@ -70,7 +70,7 @@ impl Map {
     fn next_piece(&self, start: &mut Bound<String>) -> Option<Vec<u8>> {
         let (mut piece, mut last) = (Vec::new(), None);
         for (key, value) in self.entries.range((start.clone(), Unbounded)) {
-            piece = postcard::to_extend(&(key, value), piece).expect("strings can be encoded");
+            postcard::to_extend(&(key, value), &mut piece).expect("strings can be encoded");
             last = Some(key);
             if piece.len() >= PIECE_BYTES {
                 break;

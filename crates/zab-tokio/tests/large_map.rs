@@ -40,7 +40,7 @@ fn restored(pieces: impl Iterator<Item = Vec<u8>>) -> Map {
 }
 
 fn digest(map: &Map) -> Vec<u8> {
-    postcard::to_allocvec(&map.state_digest().unwrap()).unwrap()
+    postcard::to_vec(&map.state_digest().unwrap()).unwrap()
 }
 
 #[test]

@@ -136,12 +136,12 @@ fn serialize_stat(node: &Node, out: &mut [u8]) {
         node.ctime.0.cast_unsigned(),
         node.mtime.0.cast_unsigned(),
     ];
-    for (out, word) in words.chunks_exact_mut(8).zip(times) {
-        out.copy_from_slice(&word.to_be_bytes());
+    for (out, word) in words.as_chunks_mut().0.iter_mut().zip(times) {
+        *out = word.to_be_bytes();
     }
     let counts = [node.version, node.cversion, node.aversion];
-    for (out, version) in versions.chunks_exact_mut(4).zip(counts) {
-        out.copy_from_slice(&version.to_be_bytes());
+    for (out, version) in versions.as_chunks_mut().0.iter_mut().zip(counts) {
+        *out = version.to_be_bytes();
     }
     owner.copy_from_slice(&node.owner.to_be_bytes());
 }

@@ -50,7 +50,7 @@ fn every_part() -> Vec<Txn> {
 #[test]
 fn every_transaction_reads_back_alone_and_in_a_multi() {
     for txn in every_part().into_iter().chain([Txn::Multi(every_part())]) {
-        let bytes = postcard::to_allocvec(&txn).unwrap();
+        let bytes = postcard::to_vec(&txn).unwrap();
         assert_eq!(postcard::from_bytes(&bytes), Ok(txn));
         assert!((0..bytes.len()).all(|end| postcard::from_bytes::<Txn>(&bytes[..end]).is_err()));
     }
@@ -59,7 +59,7 @@ fn every_transaction_reads_back_alone_and_in_a_multi() {
 /// Users keep these bytes in their logs.
 #[test]
 fn the_encoding_is_stable() {
-    let bytes = postcard::to_allocvec(&Txn::Multi(every_part())).unwrap();
+    let bytes = postcard::to_vec(&Txn::Multi(every_part())).unwrap();
     let expected = b"\x08\x0b\x00\x12\x01\x01\x02/a\
         \x02\x02/a\x01\x04data\x01\x3e\x05world\x06anyone\x01\x0e\x02\x00\
         \x03\x02/a\x04\x02/a\x05\x02/a\x00\x06\x05\x02/a\x01\x00\x06\

@@ -235,7 +235,8 @@ fn every_encoding_of_a_file_gives_the_same_server() {
         ("Windows", |text| text.replace('\n', "\r\n").into()),
         ("PowerShell", |text| {
             let text = format!("\u{feff}{}", text.replace('\n', "\r\n"));
-            text.encode_utf16().flat_map(u16::to_le_bytes).collect()
+            #[expect(clippy::little_endian_bytes, reason = "Windows saves UTF-16 so")]
+            Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes))
         }),
     ];
     let file = format!("{THREE}sasl.usersFile=/users\njava.security.auth.login.config=/jaas\n");

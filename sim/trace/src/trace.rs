@@ -18,6 +18,7 @@ mod text;
 
 pub use self::recorder::Recorder;
 pub use self::state::{ClientState, ServerState, State};
+use postcard::{DecodeError, DeserializerError};
 use serde::{Deserialize, Serialize};
 use sim_core::internal::Micros;
 use sim_script::names::zxid_name;
@@ -327,7 +328,7 @@ impl Trace {
     }
 
     pub fn to_bytes(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("plain data serialises")
+        postcard::to_vec(self).expect("plain data serialises")
     }
 
     /// Reads what [`Trace::to_bytes`] wrote.
@@ -341,7 +342,7 @@ impl Trace {
     /// Whether a longer file that begins with these bytes may be a trace.
     pub fn may_begin_with(beginning: &[u8]) -> bool {
         let trace = postcard::from_bytes::<Trace>(beginning);
-        matches!(trace, Err(postcard::Error::DeserializeUnexpectedEnd))
+        matches!(trace, Err(DeserializerError::Decode(DecodeError::Pop(_))))
     }
 }
 

@@ -46,4 +46,4 @@ link() {
 [[ -e libzookeeper.a ]] || compile_library
 link cli_mt "$CLIENT/src/cli.c" -w
 link load_gen "$CLIENT/src/load_gen.c" -w
-link checks "$here/checks.c" -Wall
+link checks "$here/checks.c" -std=gnu23 -Wall

@@ -21,7 +21,7 @@ Name: vivarium-server
 Version: {version}
 Summary: ZooKeeper servers for tests, from one native program
 License: Apache-2.0
-Requires-Python: >=3.9
+Requires-Python: >=3.15
 """
 WHEEL = """\
 Wheel-Version: 1.0

@@ -41,10 +41,10 @@ pub(crate) fn run(workload: Workload, new: fn() -> Put) -> Duration {
             let sequence: Sequence = (SENDER.to_be_bytes(), next, index as u64);
             let start = buffer.len();
             let value = (sequence, black_box(new()));
-            buffer = postcard::to_extend(&value, std::mem::take(&mut buffer)).unwrap();
+            postcard::to_extend(&value, &mut buffer).unwrap();
             let copy: (Sequence, Put) = postcard::from_bytes(&buffer[start..]).unwrap();
             again.clear();
-            again = postcard::to_extend(&copy, std::mem::take(&mut again)).unwrap();
+            postcard::to_extend(&copy, &mut again).unwrap();
             assert!(again == buffer[start..]);
             if buffer.len() >= PACKED_BYTES_MAX || index + 1 == count {
                 let data = Bytes::copy_from_slice(&buffer);
@@ -202,7 +202,7 @@ impl Node {
         }
         if self.applied - self.saved >= SNAPSHOT_COMMANDS {
             self.saved = self.applied;
-            let snapshot = postcard::to_allocvec(&(self.applied, &self.senders)).unwrap();
+            let snapshot = postcard::to_vec(&(self.applied, &self.senders)).unwrap();
             black_box((crc32fast::hash(&snapshot), snapshot));
         }
     }

@@ -13,13 +13,13 @@ use xtask::{exists, output, program, root, run, shown, target};
 /// Scripts that are older than this check, one path a line.
 const EXEMPT: &str = include_str!("exempt-scripts.txt");
 
-const PYTHON_TOOLS: [&str; 2] = ["ruff==0.17.8", "mypy==2.5.0"];
+const PYTHON_TOOLS: [&str; 2] = ["ruff==0.17.9", "mypy==2.5.0"];
 const NODE_TOOLS: [&str; 5] = [
-    "eslint@9.37.0",
-    "@eslint/js@9.37.0",
-    "globals@16.4.0",
-    "typescript@5.9.3",
-    "@types/node@20.19.19",
+    "eslint@10.17.0",
+    "@eslint/js@10.0.1",
+    "globals@17.16.0",
+    "typescript@7.1.2",
+    "@types/node@26.6.13",
 ];
 
 const ESLINT_CONFIG: &str = r#"import js from "@eslint/js";

@@ -80,10 +80,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// another version.
 pub(crate) fn jars() -> Result<PathBuf> {
     let version = env::var("APACHE").unwrap_or_else(|_| VERSION.to_owned());
-    ensure!(
-        exists("java"),
-        "there is no java: install a Java 11 or newer"
-    );
+    ensure!(exists("java"), "there is no java: install Java 25 or newer");
     let folder = target().join("interop").join(format!("apache-{version}"));
     let complete = folder.join("complete");
     let jars = folder.join("jars");

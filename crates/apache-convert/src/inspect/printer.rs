@@ -104,7 +104,7 @@ impl Printer<'_> {
         let previous = Zxid(header.zxid.0.saturating_sub(1));
         if self.json {
             let line = json!({
-                "time": format!("{}", date.iso()),
+                "time": date.iso(),
                 "session": header.session.to_string(),
                 "cxid": header.cxid,
                 "zxid": header.zxid.to_string(),

@@ -31,7 +31,7 @@ pub(super) fn encode(sessions: &Sessions, has_random_passwords: bool) -> Vec<u8>
             entries.retain(|(id, _)| *id != first);
         }
     );
-    let mut bytes = postcard::to_allocvec(&entries).expect("a session table is always encodable");
+    let mut bytes = postcard::to_vec(&entries).expect("a session table is always encodable");
     if has_random_passwords {
         let last = last_byte_of_length(&bytes).expect("a list begins with its length");
         bytes[last] |= MORE;
@@ -90,7 +90,7 @@ mod tests {
                 assert_eq!(decode(&bytes), Some((sessions.clone(), is_random, rest)));
                 assert_eq!(decode_as_released(&bytes), (plain.clone(), rest));
             }
-            let released = postcard::to_allocvec(&Vec::from_iter(plain.iter())).unwrap();
+            let released = postcard::to_vec(&Vec::from_iter(plain.iter())).unwrap();
             assert_eq!(encode(&plain, false), released);
             assert_eq!(decode(&released), Some((plain, false, &[][..])));
         }
@@ -100,7 +100,7 @@ mod tests {
     fn a_part_of_a_hash_is_malformed() {
         for count in [2, 3, 5] {
             let entries = alloc::vec![(SessionId(1), 4_000); count];
-            assert_eq!(decode(&postcard::to_allocvec(&entries).unwrap()), None);
+            assert_eq!(decode(&postcard::to_vec(&entries).unwrap()), None);
         }
     }
 }

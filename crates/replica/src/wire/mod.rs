@@ -81,7 +81,7 @@ impl FromLeader {
 
 fn encode<T: Serialize>(message: &T) -> Bytes {
     // This spares most messages a reallocation.
-    postcard::to_extend(message, Vec::with_capacity(256))
-        .expect("these messages are always encodable")
-        .into()
+    let mut bytes = Vec::with_capacity(256);
+    postcard::to_extend(message, &mut bytes).expect("these messages are always encodable");
+    bytes.into()
 }

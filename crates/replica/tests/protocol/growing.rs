@@ -177,7 +177,7 @@ pub(crate) fn store_as_0_1_12(disk: &mut MemoryDisk, has_writes: bool) {
     if let Some((_, first_write, _)) = &mut history.2 {
         first_write.take_if(|_| !has_writes);
     }
-    let bytes = postcard::to_allocvec(&history).expect("writing to a vector cannot fail");
+    let bytes = postcard::to_vec(&history).expect("writing to a vector cannot fail");
     wal::Wal::remove_history(disk, identity).expect("this disk works");
     wal::Wal::create_history(disk, identity, &bytes).expect("this disk works");
 }

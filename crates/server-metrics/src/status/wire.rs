@@ -14,7 +14,7 @@ const MISSING_FIELDS: [u8; 32] = [0; 32];
 
 /// Encodes a record.
 pub fn encode<T: Serialize>(record: &T) -> Vec<u8> {
-    postcard::to_allocvec(record).expect("records have no sequences of unknown length")
+    postcard::to_vec(record).expect("records have no sequences of unknown length")
 }
 
 /// Decodes a record; `None` if it is empty or malformed.

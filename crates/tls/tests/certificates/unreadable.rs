@@ -14,6 +14,7 @@ fn a_file_of_revocation_lists_counts_in_full_or_is_refused() {
             "\u{feff}Issuer: Café\r\n{}",
             pki.root.revoke_as_pem(&[serial])
         );
+        #[expect(clippy::little_endian_bytes, reason = "Windows saves UTF-16 so")]
         let utf16 = pem.encode_utf16().flat_map(u16::to_le_bytes).collect();
         [
             pki.root.revoke(&[serial]).der().to_vec(),

@@ -37,11 +37,11 @@ impl RotatingFile {
 
     /// A write to a full disk can leave half a line, which would garble the next one.
     fn ends_within_a_line(&self) -> io::Result<bool> {
-        let mut last = [b'\n'];
+        let mut last = *b"\n";
         if let Some(offset) = self.file.metadata()?.len().checked_sub(1) {
             File::open(&self.path)?.read_at(&mut last, offset)?;
         }
-        Ok(last != [b'\n'])
+        Ok(last != *b"\n")
     }
 
     fn rotated(&self, number: u32) -> PathBuf {

@@ -60,7 +60,7 @@ impl Formatter {
                 writeln!(out, "{date} {level} audit.Slf4jAuditLogger: {fields}")
             }
             AuditFormat::Json | _ => {
-                let time = Value::from(format!("{}", date.iso()));
+                let time = Value::from(date.iso());
                 let fields = fields.map(|(name, value)| (name.to_owned(), Value::from(value)));
                 let fields: Map<_, _> = [("time".to_owned(), time)]
                     .into_iter()

@@ -63,8 +63,8 @@ impl Harness {
             let done = Wal::recover(self.config.clone(), &mut disk, 0x5eed, &mut sink).is_ok();
             for how in [Crash::PowerLost, Crash::Torn] {
                 // Writes that were not durable before recovery may still be lost.
-                let twice = disk.crash(how, &mut self.rng, None);
-                let (_, second, sink) = recover(&self.config, &mut twice.clone());
+                let mut twice = disk.crash(how, &mut self.rng, None);
+                let (_, second, sink) = recover(&self.config, &mut twice);
                 if let Err(why) = self.model.accepts(&second, &sink) {
                     panic!("{how:?} after {ops} operations of recovery: {why}");
                 }

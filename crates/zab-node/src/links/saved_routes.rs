@@ -51,7 +51,9 @@ impl Routes {
         };
         let knows_edits = self.baseline == Baseline::LastStart;
         let fields = (saved, self.served_from.is_some(), knows_edits);
-        postcard::to_extend(&fields, HEADER.to_vec()).unwrap_or_default()
+        let mut bytes = HEADER.to_vec();
+        postcard::to_extend(&fields, &mut bytes).expect("the routes are encodable");
+        bytes
     }
 
     /// Unreadable bytes count as none. `logged` is the newest list in the log, and `source` the one

@@ -47,6 +47,7 @@ fn encode(text: &str, encoding: &str) -> Vec<u8> {
             let text = text.replace('\u{e4}', "\\u00e4").replace('\u{a0}', " ");
             text.chars().map(|it| u8::try_from(it).unwrap()).collect()
         }
+        #[expect(clippy::little_endian_bytes, reason = "Windows saves UTF-16 so")]
         "UTF-16" => marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
         "UTF-8 with a mark" => marked.into_bytes(),
         _ => text.into(),

@@ -40,9 +40,7 @@ impl Settings {
             ..drawn
         };
         Policy {
-            required: Some(required)
-                .filter(|_| self.requires_auth)
-                .unwrap_or_default(),
+            required: if self.requires_auth { required } else { Default::default() },
             frame_bytes_max: Some(self.frame_bytes_max),
             ..self.policy
         }

@@ -353,7 +353,7 @@ impl Recorder {
             .collect();
         for ack in acks {
             let covers_commit = self.event(ack).zxids.is_some_and(|(_, last)| last > from);
-            self.add_cause(id, Some(ack).filter(|_| covers_commit));
+            self.add_cause(id, covers_commit.then_some(ack));
         }
         self.add_cause(id, self.latest_of(lane, Kind::Durable));
     }

@@ -22,9 +22,9 @@ const KERBEROS: [&str; 9] = [
 
 /// Artifacts for Maven: `group:artifact:version`.
 const CURATOR: [&str; 3] = [
-    "org.apache.curator:curator-recipes:5.7.1",
-    "org.apache.zookeeper:zookeeper:3.9.5",
-    "org.slf4j:slf4j-nop:2.0.13",
+    "org.apache.curator:curator-recipes:5.9.0",
+    "org.apache.zookeeper:zookeeper:3.9.6",
+    "org.slf4j:slf4j-nop:2.0.20",
 ];
 
 const NODE: &str = "node-zookeeper-client@1.1.3";
@@ -72,12 +72,12 @@ pub(super) fn pytest() -> Result<PathBuf> {
 
 /// A Python that has ClickHouse, embedded.
 pub(super) fn clickhouse() -> Result<PathBuf> {
-    python("clickhouse", &["chdb-core==26.11.1"])
+    python("clickhouse", &["chdb-core==26.12.0"])
 }
 
 /// A Python that has Patroni and kazoo.
 pub(super) fn patroni() -> Result<PathBuf> {
-    python("patroni", &["patroni==4.1.5", KAZOO])
+    python("patroni", &["patroni==4.1.6", KAZOO])
 }
 
 /// The interpreter of a Python with kazoo and the libraries for SASL.
@@ -110,7 +110,7 @@ pub(super) fn kazoo_tests() -> Result<PathBuf> {
 fn python(name: &str, packages: &[&str]) -> Result<PathBuf> {
     ensure!(
         exists("python3"),
-        "there is no python3: install Python 3.9 or newer"
+        "there is no python3: install Python 3.15 or newer"
     );
     let folder = folder()?.join(name);
     let python = folder.join("bin/python");
@@ -192,7 +192,7 @@ pub(super) fn curator() -> Result<PathBuf> {
 pub(super) fn jars(name: &str, artifacts: &[&str]) -> Result<PathBuf> {
     ensure!(
         exists("javac"),
-        "there is no javac: install a JDK 17 or newer"
+        "there is no javac: install a JDK 25 or newer"
     );
     let folder = folder()?.join(name);
     let complete = folder.join("complete");
@@ -247,7 +247,10 @@ pub(super) fn browser() -> Result<PathBuf> {
 
 fn node_modules(name: &str, packages: &[&str]) -> Result<PathBuf> {
     for tool in ["node", "npm"] {
-        ensure!(exists(tool), "there is no {tool}: install Node 18 or newer");
+        ensure!(
+            exists(tool),
+            "there is no {tool}: install Node.js 26 or newer"
+        );
     }
     let folder = folder()?.join(name);
     let complete = folder.join("complete");
@@ -270,13 +273,13 @@ fn node_modules(name: &str, packages: &[&str]) -> Result<PathBuf> {
 
 /// The directory of a Go module that depends on go-zookeeper.
 pub(super) fn go() -> Result<PathBuf> {
-    ensure!(exists("go"), "there is no go: install Go 1.22 or newer");
+    ensure!(exists("go"), "there is no go: install Go 1.27 or newer");
     let folder = folder()?.join("go");
     let complete = folder.join("complete");
     if !complete.is_file() {
         println!("fetching {GO} {GO_VERSION}");
         fs::create_dir_all(&folder)?;
-        fs::write(folder.join("go.mod"), "module interop\n\ngo 1.22\n")?;
+        fs::write(folder.join("go.mod"), "module interop\n\ngo 1.27\n")?;
         let module = format!("{GO}@{GO_VERSION}");
         output(program("go").current_dir(&folder).args(["get", &module]))
             .context("Go does not fetch it")?;

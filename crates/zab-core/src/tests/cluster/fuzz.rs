@@ -328,7 +328,7 @@ impl Fuzzer {
             2 => lasts.clear(),
             _ => {}
         }
-        let encoded = postcard::to_allocvec(&lasts).unwrap();
+        let encoded = postcard::to_vec(&lasts).unwrap();
         postcard::from_bytes(&encoded).unwrap()
     }
 

@@ -159,7 +159,7 @@ fn invalid_trunc_and_snap_messages_are_rejected() {
     let snap = |id, meta| Message::Snap { id, meta };
     assert_eq!(machine.close_reason(link, snap(id, meta.clone())), None);
     let snap_with = |lasts: Vec<Zxid>, zxid: Zxid| {
-        let encoded = postcard::to_allocvec(&lasts).unwrap();
+        let encoded = postcard::to_vec(&lasts).unwrap();
         let segments = postcard::from_bytes(&encoded).unwrap();
         let meta = SnapshotMeta {
             zxid,

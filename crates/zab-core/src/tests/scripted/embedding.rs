@@ -25,8 +25,8 @@ fn a_batch_is_compared_hashed_and_serialised_as_the_records_in_its_range() {
     let hasher = BuildHasherDefault::<DefaultHasher>::default();
     for (batch, slice) in &parts {
         assert_eq!(hasher.hash_one(batch), hasher.hash_one(slice));
-        let bytes = postcard::to_allocvec(batch).unwrap();
-        assert_eq!(bytes, postcard::to_allocvec(slice).unwrap());
+        let bytes = postcard::to_vec(batch).unwrap();
+        assert_eq!(bytes, postcard::to_vec(slice).unwrap());
         assert_eq!(&*postcard::from_bytes::<Batch>(&bytes).unwrap(), *slice);
         let tickets = batch.with_tickets(Ticket(9 + slice.len() as u64));
         assert!(tickets.eq((10..).map(Ticket).zip(*slice)));
@@ -62,7 +62,7 @@ fn a_handshake_states_the_mark_and_the_newest_part_of_the_history() {
         assert_ne!(whole, whole.abridged());
         assert_eq!(handshake.outline, Some(whole.abridged()));
 
-        let bytes = postcard::to_allocvec(&handshake).unwrap();
+        let bytes = postcard::to_vec(&handshake).unwrap();
         let received: Handshake = postcard::from_bytes(&bytes).unwrap();
         assert_eq!((received.mark, received.reads_heartbeats), (mark, true));
         let outline = received.outline.unwrap();

@@ -17,9 +17,8 @@ fn check<T: Serialize + DeserializeOwned>(mut value: T, tokens: &str, digest: &s
         encode_string(&piece)
     );
     let expected = encode_string(&parse(digest));
-    let encode = |digest: Option<StateDigest>| {
-        encode_string(&postcard::to_allocvec(&digest.unwrap()).unwrap())
-    };
+    let encode =
+        |digest: Option<StateDigest>| encode_string(&postcard::to_vec(&digest.unwrap()).unwrap());
     assert_eq!(encode(value.state_digest()), expected);
     assert_eq!(encode(postcard::from_bytes(&parse(digest)).ok()), expected);
     value.restore(&piece).unwrap();

@@ -48,14 +48,12 @@ pub(super) enum Record<'a> {
 pub(super) fn append(out: &mut Vec<u8>, record: &Record<'_>) {
     let start = out.len();
     out.extend_from_slice(&[0; PREFIX_BYTES]);
-    let mut out_full =
-        postcard::to_extend(record, core::mem::take(out)).expect("every record can be encoded");
-    let length = out_full.len() - start - PREFIX_BYTES;
+    postcard::to_extend(record, out).expect("every record can be encoded");
+    let length = out.len() - start - PREFIX_BYTES;
     assert!(
         length <= RECORD_BYTES_MAX,
         "an accepted write fits a record"
     );
     let length = u32::try_from(length).expect("the bound is below 2^32");
-    out_full[start..start + PREFIX_BYTES].copy_from_slice(&length.to_be_bytes());
-    *out = out_full;
+    out[start..start + PREFIX_BYTES].copy_from_slice(&length.to_be_bytes());
 }

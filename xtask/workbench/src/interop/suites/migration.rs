@@ -85,7 +85,7 @@ fn writers(report: &mut Report) -> Result<Vec<(&'static str, String)>> {
         );
         writers.push(("java", command));
     } else {
-        report.skipped("migration, a client in Java: there is no javac: install a JDK 17 or newer");
+        report.skipped("migration, a client in Java: there is no javac: install a JDK 25 or newer");
     }
     match install::go() {
         Ok(module) => {

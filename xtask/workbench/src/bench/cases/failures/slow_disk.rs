@@ -14,7 +14,7 @@ const WAS_DELAYED_FILE: &str = "sync-delayed";
 /// Builds the library, for servers that do not run yet.
 pub(super) fn preload(ensemble: &mut Ensemble) -> Result<()> {
     let library = ensemble.home(0).with_file_name("slow_disk.so");
-    let arguments = ["-shared", "-fPIC", SOURCE, "-ldl", "-o"];
+    let arguments = ["-std=gnu23", "-shared", "-fPIC", SOURCE, "-ldl", "-o"];
     output(program("cc").args(arguments).arg(&library))?;
     ensemble.set_variable("LD_PRELOAD", library.as_os_str());
     Ok(())
