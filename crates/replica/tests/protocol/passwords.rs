@@ -257,3 +257,31 @@ pub(crate) fn a_read_only_server_reports_no_expiry_of_a_session_that_it_has_miss
     let (conn, answer) = handshake(isolated, owner.session, &owner.password);
     assert!(answer.is_empty() && !ensemble.is_open(isolated, conn));
 }
+
+#[test]
+fn a_read_only_server_reports_the_expiry_of_another_servers_read_only_session() {
+    let mut ensemble = Ensemble::start_with(3, NO_SNAPSHOTS, 1, |config| {
+        config.sessions.read_only = ReadOnlyMode::On;
+    });
+    let connect = |session, password: &[u8]| {
+        let mut bytes = Vec::new();
+        ConnectRequest {
+            last_zxid_seen: Zxid::ZERO,
+            timeout_ms: 4_000,
+            session,
+            password: Some(password),
+            read_only: Some(true),
+        }
+        .encode(&mut bytes);
+        bytes
+    };
+    ensemble.set_partitioned(Some(0));
+    ensemble.advance(Duration::from_secs(10));
+    let (conn, answer) = ensemble.handshake(0, &connect(SessionId::NONE, &[0; 16]));
+    let reader = Client::from_response(conn, &answer).expect("a session");
+    ensemble.set_partitioned(Some(1));
+    ensemble.advance(Duration::from_secs(10));
+    // kazoo presents its session until a server says that it has expired.
+    let (conn, answer) = ensemble.handshake(1, &connect(reader.session, &reader.password));
+    assert!(!answer.is_empty() && Client::from_response(conn, &answer).is_none());
+}
