@@ -41,7 +41,8 @@ pub struct ConnectSettings {
     /// [`crate::ClientError::TooManyRequests`].
     pub requests_max: usize,
     /// The longest request, in bytes (`jute.maxbuffer`). Default 1,048,575. Replies may be 64 times
-    /// as long.
+    /// as long. If the servers' limit is below 256 KiB, set theirs here, or a client with many
+    /// watches cannot reconnect.
     pub frame_bytes_max: usize,
     /// TLS to the servers. Default plain text.
     pub tls: Option<Tls>,
