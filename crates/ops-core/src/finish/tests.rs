@@ -160,7 +160,11 @@ impl Servers {
         match (&server[..1], word) {
             ("n", _) => {
                 let lines = self.new[usize::from(id) - 1].srvr_lines(ServerId(id.into()));
-                let lacks = if id == 2 { self.lacks } else { Default::default() };
+                let lacks = if id == 2 {
+                    self.lacks
+                } else {
+                    Default::default()
+                };
                 let unreached = self.unreached.map(|(it, _)| it.srvr_line());
                 let lines = lines + &unreached.unwrap_or_default();
                 let (lacks, mode) = (lacks.srvr_line(), self.mode);

@@ -40,7 +40,11 @@ impl Settings {
             ..drawn
         };
         Policy {
-            required: if self.requires_auth { required } else { Default::default() },
+            required: if self.requires_auth {
+                required
+            } else {
+                Default::default()
+            },
             frame_bytes_max: Some(self.frame_bytes_max),
             ..self.policy
         }

@@ -57,7 +57,7 @@ const MECHANISMS: &[Mechanism] = &[
     DIVERGING_HISTORIES, DIVERGING_HISTORIES,
     Mechanism {
         name: "reconfiguration",
-        defaults_percent: 50,
+        defaults_percent: 70,
         faults: &[Reconfig, Shrink, UnreadyReconfig, SlowFileWrites, CrashAtEffect, IsolateLeader, Partition, StalledDisk, SlowPeer, Wipe, PowerLossOfAll],
         applies: |it| it.servers >= 3 && it.has_fault(Reconfig),
         adjust: |it| it.strikes_edges = true,
@@ -194,7 +194,7 @@ const MECHANISMS: &[Mechanism] = &[
     },
     Mechanism {
         name: "sessions",
-        defaults_percent: 60,
+        defaults_percent: 70,
         faults: &[ClientPause, MisbehavingClients, ClientReset, IsolateClients, IsolateLeader, PauseOfAll, SlowPeer, SessionStorm],
         applies: |it| it.work.ephemeral >= 6,
         adjust: |_| {},
@@ -245,7 +245,7 @@ const MECHANISMS: &[Mechanism] = &[
     },
     Mechanism {
         name: "digests",
-        defaults_percent: 50,
+        defaults_percent: 60,
         faults: &[Misapply, ProcessCrash, Partition, Wipe, CrashAtFile, Reset],
         applies: |it| it.has_fault(Misapply),
         adjust: |_| {},
@@ -269,7 +269,7 @@ const MECHANISMS: &[Mechanism] = &[
     },
     Mechanism {
         name: "observers",
-        defaults_percent: 60,
+        defaults_percent: 70,
         faults: &[Reset, Partition, Pause, ProcessCrash, IsolateLeader, SlowPeer, Wipe, StalledDisk, Handover],
         applies: |it| it.observers > 0 && (it.observer_masters || it.servers > 3),
         adjust: |_| {},
@@ -341,7 +341,7 @@ const MECHANISMS: &[Mechanism] = &[
     },
     Mechanism {
         name: "the first server of a grown ensemble",
-        defaults_percent: 50,
+        defaults_percent: 70,
         faults: &[PromiseLoss, CrashAtFile, CrashAtEffect, CrashStorm, LostSegment, EmptyMount, HiddenFiles, Reconfig],
         applies: |it| it.servers == 3 && it.deployment.layout == Layout::Grown && !it.deployment.is_writable,
         adjust: |it| it.faults_end *= 2,
