@@ -263,6 +263,22 @@ fn a_read_only_server_reports_the_expiry_of_another_servers_read_only_session() 
     let mut ensemble = Ensemble::start_with(3, NO_SNAPSHOTS, 1, |config| {
         config.sessions.read_only = ReadOnlyMode::On;
     });
+    ensemble.set_partitioned(Some(0));
+    ensemble.advance(Duration::from_secs(10));
+    assert_expires_at_a_read_only_server(&mut ensemble);
+}
+
+#[test]
+fn a_read_only_server_reports_the_expiry_of_another_servers_local_session() {
+    let mut ensemble = Ensemble::start_with(3, NO_SNAPSHOTS, 1, |config| {
+        config.sessions.read_only = ReadOnlyMode::On;
+        config.sessions.local = LocalSessions::Always;
+    });
+    assert_expires_at_a_read_only_server(&mut ensemble);
+}
+
+/// Opens a session at the first server, and presents it to the second once that is isolated.
+fn assert_expires_at_a_read_only_server(ensemble: &mut Ensemble) {
     let connect = |session, password: &[u8]| {
         let mut bytes = Vec::new();
         ConnectRequest {
@@ -275,8 +291,6 @@ fn a_read_only_server_reports_the_expiry_of_another_servers_read_only_session() 
         .encode(&mut bytes);
         bytes
     };
-    ensemble.set_partitioned(Some(0));
-    ensemble.advance(Duration::from_secs(10));
     let (conn, answer) = ensemble.handshake(0, &connect(SessionId::NONE, &[0; 16]));
     let reader = Client::from_response(conn, &answer).expect("a session");
     ensemble.set_partitioned(Some(1));
