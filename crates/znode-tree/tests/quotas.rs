@@ -270,3 +270,16 @@ fn a_report_that_nobody_takes_ends_with_the_next_transaction() {
     server.make("/other");
     assert_eq!(server.tree.take_quotas_passed().len(), 0);
 }
+
+#[test]
+fn the_servers_own_znodes_cannot_have_a_quota() {
+    let mut server = Server::new();
+    server.make("/zookeeper/quota/zookeeper");
+    let stats = "/zookeeper/quota/zookeeper/zookeeper_stats";
+    let limits = "/zookeeper/quota/zookeeper/zookeeper_limits";
+    server.write(&create_with(limits, "count=1")).unwrap();
+    server.write(&create_with(stats, "mine")).unwrap();
+    assert_eq!(server.tree.quotas().count(), 0);
+    let (data, _) = server.tree.get_data(stats, &[]).unwrap();
+    assert_eq!(data.unwrap().as_ref(), b"mine");
+}

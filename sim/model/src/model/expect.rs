@@ -361,7 +361,7 @@ impl Overlay<'_> {
             return Ok(());
         }
         let mut ancestors = std::iter::successors(Some(path), |path| Some(split(path)?.0));
-        let quota = ancestors.find_map(|root| Some((root, self.get(&quota::limits_path(root))?)));
+        let quota = ancestors.find_map(|root| Some((root, self.get(&quota::limits_path(root)?)?)));
         let Some((root, limits)) = quota else {
             return Ok(());
         };

@@ -46,8 +46,10 @@ fn limit(limits: &Node, key: &str) -> Option<i64> {
     value.filter(|limit| *limit >= 0)
 }
 
-pub(super) fn limits_path(root: &str) -> String {
-    format!("{QUOTAS}{root}/zookeeper_limits")
+/// `None` for the server's own znodes, which cannot have a quota.
+pub(super) fn limits_path(root: &str) -> Option<String> {
+    let is_reserved = root == "/zookeeper" || root.starts_with("/zookeeper/");
+    (!is_reserved).then(|| format!("{QUOTAS}{root}/zookeeper_limits"))
 }
 
 pub(super) fn length(data: Option<&Rc<[u8]>>) -> i64 {
@@ -81,7 +83,7 @@ impl Model {
 
     /// The limits of `root` that the transaction `zxid` has passed. A hard limit hides a soft one.
     pub fn limits_passed(&self, root: &str, zxid: u64) -> Vec<Excess> {
-        let Some(limits) = self.node_at(&limits_path(root), zxid) else {
+        let Some(limits) = limits_path(root).and_then(|path| self.node_at(&path, zxid)) else {
             return Vec::new();
         };
         let (before, after) = (self.usage_at(root, zxid - 1), self.usage_at(root, zxid));
@@ -103,7 +105,7 @@ impl Model {
     pub fn usage_node(&self, path: &str, zxid: u64) -> Option<Node> {
         let root = path.strip_prefix(QUOTAS)?;
         let root = root.strip_suffix("/zookeeper_stats")?;
-        self.node_at(&limits_path(root), zxid)?;
+        self.node_at(&limits_path(root)?, zxid)?;
         let [count, bytes] = self.usage_at(root, zxid);
         Some(Node {
             data: Some(format!("count={count},bytes={bytes}").as_bytes().into()),
