@@ -34,7 +34,7 @@ struct Process {
     incarnation: u64,
     held_until: Micros,
     has_answered: bool,
-    may_be_rejected: bool,
+    was_rejected: bool,
 }
 
 impl Processes {
@@ -89,7 +89,7 @@ impl Processes {
             .filter(|known| known.incarnation == incarnation);
         // A process is called back again after each rejection.
         if has_answered
-            || known.is_none_or(|known| (has_moved || known.may_be_rejected) && !known.has_answered)
+            || known.is_none_or(|known| known.was_rejected || has_moved && !known.has_answered)
         {
             let held_until = now + CALLBACK_MAX;
             self.latest.insert(
@@ -98,7 +98,7 @@ impl Processes {
                     incarnation,
                     held_until,
                     has_answered,
-                    may_be_rejected: false,
+                    was_rejected: false,
                 },
             );
         }
@@ -113,9 +113,9 @@ impl Processes {
         }
     }
 
-    pub(super) fn on_rejection(&mut self, peer: usize, now: Micros) {
+    pub(super) fn on_rejection(&mut self, peer: usize) {
         if let Some(process) = self.latest.get_mut(&peer) {
-            process.may_be_rejected |= now <= process.held_until;
+            process.was_rejected = true;
         }
     }
 
