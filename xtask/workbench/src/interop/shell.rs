@@ -37,7 +37,9 @@ impl Shell {
     }
 
     pub(super) fn send_line(&mut self, line: &str) -> Result<()> {
-        writeln!(self.stdin, "{line}").context("the shell reads no more")?;
+        // In one write: the C shell drops an incomplete line that it reads with a complete one.
+        let written = self.stdin.write_all(format!("{line}\n").as_bytes());
+        written.context("the shell reads no more")?;
         Ok(self.stdin.flush()?)
     }
 
