@@ -6,7 +6,7 @@ use futures_util::{Stream, StreamExt};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError};
 use openraft::network::{RPCOption, RaftNetworkFactory, v2::RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, VoteRequest, VoteResponse, WriteOption,
 };
 use openraft::storage::{
     EntryResponder, IOFlushed, LogState, RaftLogReader, RaftLogStorage, RaftSnapshotBuilder,
@@ -41,7 +41,9 @@ pub(crate) fn run(workload: Workload) -> Duration {
     workload.measure(|count| {
         tasks.block_on(&runtime, async {
             let commands = (0..count).map(|_| Command(COMMAND.into()));
-            let replies = leader.client_write_many(commands).await;
+            let replies = leader
+                .client_write_many(commands, WriteOption::default())
+                .await;
             let mut replies = replies.expect("the node runs");
             while let Some(reply) = replies.next().await {
                 reply.expect("the node runs").expect("the node leads");
@@ -112,7 +114,7 @@ impl RaftNetworkV2<Types> for Peer {
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
         Ok(self.0.append_entries(request).await.expect("the node runs"))
     }
 
