@@ -61,7 +61,7 @@ fn explain(error: &DirectoryError) -> String {
         ),
         DirectoryError::HoldsApacheData(path) => format!(
             "{} contains Apache ZooKeeper data; pass one of its files to `vivarium inspect`, or a snapshot to \
-             `vivarium restore`",
+             `vivarium restore --accept-fuzzy-snapshot`",
             path.display()
         ),
     }

@@ -9,28 +9,24 @@ use tls::Connector;
 use vivarium_admin::client::{self, Reply};
 use vivarium_shell::SessionOptions;
 
+/// The credentials for [`request`]. This may ask for a password, so call it before showing progress.
+pub(crate) fn authorization(admin: &AdminArguments) -> Result<String, BackupError> {
+    let login = login(&admin.session).map_err(BackupError::Password)?;
+    Ok(format!("digest {login}"))
+}
+
 /// Sends an admin command, which may have a query. Returns the response if its status is 200.
 pub(crate) fn request(
     admin: &AdminArguments,
+    authorization: &str,
     command: &str,
     body: Option<&mut dyn Read>,
 ) -> Result<Reply, BackupError> {
-    let authorization = format!(
-        "digest {}",
-        login(&admin.session).map_err(BackupError::Password)?
-    );
     let (server, url) = split_server(&admin.server);
     let target = format!("{url}/{command}");
     let tls = connector(admin).map_err(BackupError::Tls)?;
     let timeout = Duration::from_secs(admin.timeout);
-    let answer = client::request(
-        &server,
-        tls.as_ref(),
-        timeout,
-        &target,
-        &authorization,
-        body,
-    );
+    let answer = client::request(&server, tls.as_ref(), timeout, &target, authorization, body);
     let answer = answer.map_err(|source| no_answer(&server, source))?;
     if matches!(answer.status, 401 | 403) && !authorization.ends_with(':') {
         let why = "wrong super user name or password; compare them with DigestAuthenticationProvider.superDigest";

@@ -1,7 +1,7 @@
 //! `vivarium backup`: downloads a snapshot from a running server, or rebuilds one from a stopped
 //! server's files as of a given zxid or time (a [`Moment`]).
 
-use crate::admin_port::{request, split_server};
+use crate::admin_port::{authorization, request, split_server};
 use crate::arguments::BackupArguments;
 use crate::error::{BackupError, file_error};
 use crate::moment;
@@ -39,8 +39,9 @@ pub fn run_backup(arguments: &BackupArguments, log: Log) -> Result<(), BackupErr
         (id, past.committed)
     } else {
         let (server, _) = split_server(&arguments.admin.server);
+        let authorization = authorization(&arguments.admin)?;
         let waiting = Progress::start("waiting for the server's snapshot", log);
-        let mut answer = request(&arguments.admin, "snapshot", None)?;
+        let mut answer = request(&arguments.admin, &authorization, "snapshot", None)?;
         drop(waiting);
         let id = save(path, log, |to, path| {
             receive(&server, &mut answer, to, path, log)

@@ -1,6 +1,6 @@
 //! `vivarium restore`: uploads a backup, and follows the server's progress.
 
-use crate::admin_port::{request, split_server};
+use crate::admin_port::{authorization, request, split_server};
 use crate::arguments::RestoreArguments;
 use crate::error::{BackupError, file_error, no_answer};
 use crate::output::{Progress, print};
@@ -145,6 +145,7 @@ impl Command<'_> {
         length: Option<u64>,
         is_dry_run: bool,
     ) -> Result<Value, BackupError> {
+        let authorization = authorization(&self.arguments.admin)?;
         let mut upload = Upload {
             file,
             sent: 0,
@@ -153,7 +154,12 @@ impl Command<'_> {
             progress: Progress::start("uploading", self.log),
         };
         let command = self.admin_command(is_dry_run);
-        let answer = request(&self.arguments.admin, &command, Some(&mut upload));
+        let answer = request(
+            &self.arguments.admin,
+            &authorization,
+            &command,
+            Some(&mut upload),
+        );
         let may_have_begun = upload.is_complete && !is_dry_run;
         drop(upload);
         let what = if is_dry_run { "comparing" } else { "restoring" };

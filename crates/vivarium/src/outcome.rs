@@ -7,7 +7,7 @@ use shell_std::{BindError, DirectoryError, DiskError, Listener, ServerFailure, S
 use std::io;
 use std::path::PathBuf;
 use vivarium_server::EnsembleError;
-use wal::RefoundError;
+use wal::{RecoveryError, RefoundError};
 use zoo_cfg::{ConfigError, LoadError, PropertiesError};
 
 /// Why a server failed to start, or stopped.
@@ -52,7 +52,7 @@ pub enum ServeError {
     #[error(transparent)]
     Directory(#[from] DirectoryError),
     /// The data cannot bootstrap an ensemble.
-    #[error(transparent)]
+    #[error("{0}{hint}", hint = refound_hint(.0))]
     Refound(#[from] RefoundError<DiskError>),
     /// The server did not start.
     #[error(transparent)]
@@ -63,6 +63,14 @@ pub enum ServeError {
     /// Any other operating system error.
     #[error(transparent)]
     System(#[from] io::Error),
+}
+
+fn refound_hint(error: &RefoundError<DiskError>) -> &'static str {
+    if let RefoundError::Unusable(RecoveryError::Damaged { .. }) = error {
+        "; if there is no better copy, `vivarium backup --from` saves what is readable"
+    } else {
+        ""
+    }
 }
 
 impl From<LoadError> for ServeError {
