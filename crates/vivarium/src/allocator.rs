@@ -1,13 +1,14 @@
 //! The binary's memory allocator, and how it gets memory from the kernel.
 
-use libmimalloc_sys::{
-    mi_option_arena_purge_immediate_size, mi_option_purge_delay, mi_option_set_default,
-};
+use libmimalloc_sys::{mi_option_set_default, mi_option_t};
 use mimalloc::MiMalloc;
 
 /// A write allocates and frees a handful of small blocks; mimalloc makes it a third cheaper.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
+
+/// `mi_option_purge_delay` in `mimalloc.h`, for which the bindings have no name.
+const PURGE_DELAY: mi_option_t = 15;
 
 /// Call this before any thread is started.
 pub(crate) fn configure() {
@@ -26,13 +27,11 @@ pub(crate) fn configure() {
         nix::libc::mallopt(nix::libc::M_ARENA_MAX, 1);
     }
 
-    // Freed memory is kept for a moment, or large values would mostly be copied into fresh pages,
-    // and page faults would take a third of their time. But a quiet server seldom gets to purge, so
-    // blocks of 4 MiB go back at once: outgrown tables would add a fifth to a tree's memory.
+    // By default freed memory goes back to the kernel after 10 ms, so large values are mostly
+    // copied into fresh pages, and page faults take a third of their time.
     #[expect(unsafe_code, reason = "mimalloc has no safe way to set an option")]
-    // SAFETY: the calls are not thread-safe, and there is no other thread yet.
+    // SAFETY: the call is not thread-safe, and there is no other thread yet.
     unsafe {
-        mi_option_set_default(mi_option_purge_delay, 250);
-        mi_option_set_default(mi_option_arena_purge_immediate_size, 4 << 10);
+        mi_option_set_default(PURGE_DELAY, 250);
     }
 }
