@@ -155,7 +155,7 @@ encrypted 'PEM, traditional encryption' rejects ec -aes256
 for hash in SHA224 SHA512-224 SHA512-256; do
     export_as $hash.p12 -macalg $hash
     row "PKCS #12 with a $hash MAC" $hash.p12 root.pem
-    encrypted "PEM, PBES2 with $hash" rejects pkcs8 -topk8 -v2 aes256 -v2prf hmacWith$hash
+    encrypted "PEM, PBES2 with $hash" accepts pkcs8 -topk8 -v2 aes256 -v2prf hmacWith$hash
 done
 
 [[ $size == all ]] || exit 0
@@ -247,7 +247,7 @@ row 'PKCS #12 without a MAC' open.p12 root.pem
 for scheme in PBE-SHA1-3DES PBE-SHA1-RC2-40 PBE-SHA1-RC2-128 PBE-SHA1-RC4-40; do
     encrypted "PEM, $scheme" accepts pkcs8 -topk8 -v1 $scheme "${LEGACY[@]}"
 done
-encrypted 'PEM, PBES2' rejects pkcs8 -topk8 -v2 aes256
+encrypted 'PEM, PBES2' accepts pkcs8 -topk8 -v2 aes256
 encrypted 'PEM, traditional triple DES' rejects rsa -traditional -des3
 
 for kind in RSA:-keysize:3072 EC:-groupname:secp521r1; do

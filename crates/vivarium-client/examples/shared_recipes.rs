@@ -32,6 +32,9 @@ async fn main() -> Outcome<()> {
     let client = Client::open(hosts, ConnectSettings::default()).await?;
     let client = client.repeating_reads();
     for path in [
+        // Curator would create these two as containers, and kazoo fails once one is deleted.
+        "lock",
+        "election",
         "locked",
         "kazoo-locked",
         "led",

@@ -115,6 +115,8 @@ pub(super) fn record(
     shell.send_line("quit")?;
     let (text, status) = shell.end()?;
     let mut answer = placeholders.normalise(dialect, &text);
+    // zkCli exits without waiting for the thread that prints this event.
+    answer.retain(|line| !line.starts_with("WatchedEvent state:Closed"));
     answer.push(format!("{status}"));
     exchanges.push(Exchange {
         typed: "quit".to_owned(),
