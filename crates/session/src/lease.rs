@@ -33,7 +33,8 @@
 //! - The client gives up by R + T/3 + ¾G + 2T/3, even if the server is then paused and closes
 //!   nothing.
 //! - The report found the session live, by this same argument for the previous frame. So its leader
-//!   keeps the session until R + T + G.
+//!   keeps the session until R + T + G. Only the first frame may find it closing, and that leader
+//!   then lets it write nothing.
 //! - So does every successor. A quorum answered the leader after R, so the successor's term begins
 //!   after R. It gives every session a full timeout from then, or continues the newest table of a
 //!   quorum, which has the report. If its own grace is shorter than G, it adds the difference, and

@@ -81,14 +81,14 @@ fn a_timeout_under_a_lease_only_grows() {
 }
 
 #[test]
-fn a_closing_session_is_not_renewed_and_a_forgotten_one_leaves_no_trace() {
+fn a_closing_session_is_renewed_only_for_a_successor_and_a_forgotten_one_leaves_no_trace() {
     let mut lessor = term(1, 0);
     assert!(lessor.mark_closing(ID));
     assert!(!lessor.mark_closing(ID));
     lessor.renew(ID, A, at(2_000));
-    round(&mut lessor, 2_000);
+    let changes = round(&mut lessor, 2_000);
     assert_eq!(lessor.expiry().liveness(ID), Liveness::Closing);
-    assert_eq!(inherited_ms(lessor.table()), 6_500);
+    assert_eq!(inherited_ms(&changes), 8_500);
     lessor.forget(ID);
     lessor.renew(ID, A, at(2_000));
     lessor.raise_timeout(ID, 9_000);

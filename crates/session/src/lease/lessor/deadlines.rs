@@ -1,8 +1,8 @@
 //! Derives each session's deadline from the activity table.
 
 use super::Lessor;
+use crate::Expiry;
 use crate::lease::activity::{Activity, leader_span, leader_time};
-use crate::{Expiry, Liveness};
 use alloc::vec::Vec;
 use zk_types::{Instant, ServerId, SessionId, Violated, invariants, mutant};
 
@@ -38,11 +38,21 @@ impl<R> Lessor<R> {
         self.reschedule(session);
     }
 
-    /// Restarts the timeout of a live session, which `server` has reported.
+    /// Restarts the timeout of a session, which `server` has reported. A closing session stays
+    /// closing, but its activity counts for the next leader. Otherwise:
+    ///
+    /// 1. A session expires before its creation has committed.
+    /// 2. Its server reports it, gets a confirmation, and answers the client.
+    /// 3. The close is lost with this leader, so the client can take a lock.
+    /// 4. The successor expires the session by its old activity, while the lease lasts.
     pub fn renew(&mut self, session: SessionId, server: ServerId, now: Instant) {
-        if self.expiry.liveness(session) == Liveness::Live
-            && let Some(activity) = self.table.sessions.get_mut(&session)
-        {
+        mutant!(
+            "closing-session-not-renewed",
+            if self.expiry.liveness(session) == crate::Liveness::Closing {
+                return;
+            }
+        );
+        if let Some(activity) = self.table.sessions.get_mut(&session) {
             let at = leader_time(now);
             mutant!("renewal-ignored", at = activity.at);
             activity.at = at;
