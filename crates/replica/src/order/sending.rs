@@ -153,7 +153,9 @@ impl Order {
     pub(crate) fn close(&mut self, conn: ConnId) {
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
             let is_covered = self.leasing.covers(pipeline, self.now);
-            let has_last_reply = is_covered && pipeline.has_unsent_reply();
+            // The caller may have dropped that reply.
+            let has_last_reply =
+                is_covered && pipeline.has_unsent_reply() && !pipeline.out.is_empty();
             let needs_reset = pipeline.lease.reset_at.is_some() && !has_last_reply;
             mutant!("close-cancels-a-reset", needs_reset = false);
             if needs_reset {
