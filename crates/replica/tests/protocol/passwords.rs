@@ -238,16 +238,7 @@ pub(crate) fn a_read_only_server_reports_no_expiry_of_a_session_that_it_has_miss
     ensemble.set_partitioned(Some(isolated));
     ensemble.advance(Duration::from_secs(10));
     let mut handshake = |index, session, password: &[u8]| {
-        let mut bytes = Vec::new();
-        ConnectRequest {
-            last_zxid_seen: Zxid::ZERO,
-            timeout_ms: 4_000,
-            session,
-            password: Some(password),
-            read_only: Some(true),
-        }
-        .encode(&mut bytes);
-        ensemble.handshake(index, &bytes)
+        ensemble.handshake(index, &read_only_connect(session, password))
     };
     let [owner, reader] = [leader, isolated].map(|index| {
         let (conn, answer) = handshake(index, SessionId::NONE, &[0; 16]);
@@ -277,25 +268,27 @@ fn a_read_only_server_reports_the_expiry_of_another_servers_local_session() {
     assert_expires_at_a_read_only_server(&mut ensemble);
 }
 
+fn read_only_connect(session: SessionId, password: &[u8]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    ConnectRequest {
+        last_zxid_seen: Zxid::ZERO,
+        timeout_ms: 4_000,
+        session,
+        password: Some(password),
+        read_only: Some(true),
+    }
+    .encode(&mut bytes);
+    bytes
+}
+
 /// Opens a session at the first server, and presents it to the second once that is isolated.
 fn assert_expires_at_a_read_only_server(ensemble: &mut Ensemble) {
-    let connect = |session, password: &[u8]| {
-        let mut bytes = Vec::new();
-        ConnectRequest {
-            last_zxid_seen: Zxid::ZERO,
-            timeout_ms: 4_000,
-            session,
-            password: Some(password),
-            read_only: Some(true),
-        }
-        .encode(&mut bytes);
-        bytes
-    };
-    let (conn, answer) = ensemble.handshake(0, &connect(SessionId::NONE, &[0; 16]));
+    let (conn, answer) = ensemble.handshake(0, &read_only_connect(SessionId::NONE, &[0; 16]));
     let reader = Client::from_response(conn, &answer).expect("a session");
     ensemble.set_partitioned(Some(1));
     ensemble.advance(Duration::from_secs(10));
     // kazoo presents its session until a server says that it has expired.
-    let (conn, answer) = ensemble.handshake(1, &connect(reader.session, &reader.password));
+    let (conn, answer) =
+        ensemble.handshake(1, &read_only_connect(reader.session, &reader.password));
     assert!(!answer.is_empty() && Client::from_response(conn, &answer).is_none());
 }
