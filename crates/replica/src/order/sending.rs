@@ -140,23 +140,24 @@ impl Order {
     /// replies need no lease, and no reset may discard them.
     pub(super) fn finish(&mut self, conn: ConnId) {
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
-            pipeline.lease.send_until = None;
+            (pipeline.lease.send_until, pipeline.lease.renewed_at) = (None, None);
             self.leasing.cancel_reset(pipeline);
         }
         self.close(conn);
     }
 
-    /// Closes a connection, after flushing its output unless it is held or withheld. The client
-    /// might get the output and miss the close.
+    /// Closes a connection, after flushing its output unless it is held or outside its lease. The
+    /// client might get that output and miss the close, and no reset could follow.
     ///
     /// If a reset is scheduled, it happens now: the close would cancel it, and might never arrive.
     pub(crate) fn close(&mut self, conn: ConnId) {
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
-            let is_covered = self.leasing.covers(pipeline, self.now);
-            // The caller may have dropped that reply.
-            let has_last_reply =
-                is_covered && pipeline.has_unsent_reply() && !pipeline.out.is_empty();
-            let needs_reset = pipeline.lease.reset_at.is_some() && !has_last_reply;
+            let is_covered = self.leasing.is_within_lease(&pipeline.lease, self.now);
+            mutant!(
+                "close-sends-a-late-event",
+                is_covered = self.leasing.covers(pipeline, self.now)
+            );
+            let needs_reset = pipeline.lease.reset_at.is_some();
             mutant!("close-cancels-a-reset", needs_reset = false);
             if needs_reset {
                 return self.reset_connection(conn);

@@ -124,6 +124,48 @@ pub(crate) fn a_close_for_another_reason_is_a_reset_after_a_late_event() {
     assert!(ensemble.was_reset(server, client.conn));
 }
 
+/// A standalone server whose disk hangs in a write, and a client that watches the written znode.
+fn watcher_of_a_hung_write() -> (Ensemble, Client) {
+    let mut ensemble = Ensemble::start(1, NO_SNAPSHOTS, 1);
+    let (mut client, mut writer) = (connect(&mut ensemble, 0), connect(&mut ensemble, 0));
+    ensemble.ask(0, &mut client, &get("/", true));
+    ensemble.set_hung(Some(0));
+    assert_eq!(ensemble.ask(0, &mut writer, &set("/", b"", -1)).len(), 0);
+    (ensemble, client)
+}
+
+/// Completes the hung write, and has the server close the client's connection in the same batch.
+fn commit_and_close(ensemble: &mut Ensemble, client: &Client) {
+    ensemble.complete_hung_write();
+    let (conn, bytes) = (client.conn, &int(i32::MAX));
+    ensemble.input(0, replica::io::Input::ClientBytes { conn, bytes });
+    ensemble.run();
+    assert!(!ensemble.is_open(0, conn));
+}
+
+#[test]
+pub(crate) fn an_orderly_close_sends_an_event_only_within_the_lease() {
+    for (silence, events) in [(TIMEOUT / 4, 1), (TIMEOUT * 3 / 5, 0)] {
+        let (mut ensemble, mut client) = watcher_of_a_hung_write();
+        ensemble.advance(silence);
+        commit_and_close(&mut ensemble, &client);
+        assert!(!ensemble.was_reset(0, client.conn));
+        assert_eq!(ensemble.receive(0, &mut client).len(), events);
+    }
+}
+
+#[test]
+fn a_last_reply_does_not_cancel_a_reset() {
+    let (mut ensemble, mut client) = watcher_of_a_hung_write();
+    assert_eq!(ensemble.ask(0, &mut client, &set("/", b"", -1)).len(), 0);
+    ensemble.advance(TIMEOUT * 2 / 5);
+    ensemble.complete_hung_write();
+    ensemble.run();
+    assert_eq!(ensemble.receive(0, &mut client).len(), 1);
+    commit_and_close(&mut ensemble, &client);
+    assert!(ensemble.was_reset(0, client.conn));
+}
+
 #[test]
 fn a_stop_resets_only_the_connections_that_got_a_late_event() {
     for servers in [3, 1] {

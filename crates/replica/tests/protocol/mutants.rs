@@ -25,6 +25,10 @@ const KILLERS: &[(&str, fn())] = &[
         leases::a_close_for_another_reason_is_a_reset_after_a_late_event,
     ),
     (
+        "close-sends-a-late-event",
+        leases::an_orderly_close_sends_an_event_only_within_the_lease,
+    ),
+    (
         "lagging-import-is-joined",
         apache_checks::servers_that_are_ahead_of_the_import_do_not_join_it,
     ),

@@ -493,6 +493,17 @@ impl Ensemble {
         self.run();
     }
 
+    /// Lets the hung disk work until its server applies a record. That batch of inputs goes on.
+    pub(crate) fn complete_hung_write(&mut self) {
+        let (index, before) = (self.hung.take().expect("a disk hangs"), self.applied());
+        while self.applied() == before {
+            self.input(index, Input::BatchEnd);
+            assert!(self.next_task(index).is_some(), "it has no task");
+            self.run_disk(index);
+        }
+        self.hung = Some(index);
+    }
+
     /// Copies a file into the directory of a server that may be running.
     pub(crate) fn put_file(&mut self, index: usize, file: wal::File, bytes: Vec<u8>) {
         self.servers[index].disk.files.insert(file, bytes);
