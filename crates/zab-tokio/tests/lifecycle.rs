@@ -216,3 +216,16 @@ fn a_start_says_what_is_wrong() {
         ));
     });
 }
+
+#[test]
+fn a_panic_in_a_link_is_the_reason_for_the_stop() {
+    // Without a timer, tokio panics at the first timeout for a connection.
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_io()
+        .build();
+    let cluster = Cluster::new(2);
+    let stopped = async { cluster.start(1).await.stopped().await };
+    let reason = runtime.unwrap().block_on(stopped);
+    assert!(matches!(reason, StopReason::Panicked(_)), "{reason}");
+    assert!(reason.to_string().contains("timers"), "{reason}");
+}
