@@ -90,20 +90,26 @@ impl MembersFile {
         voters.collect()
     }
 
+    /// Reports that `members` come from this file.
+    pub(crate) fn notice_of(&self, members: Members) -> Notice {
+        let path = self.path.clone();
+        Notice::MembersStored { members, path }
+    }
+
     /// Writes `members` unless the file has them, and returns what to report.
     pub(crate) fn update(&mut self, members: &Members) -> Option<Notice> {
         if self.stored.as_ref() == Some(members) {
             return None;
         }
-        let (members, path) = (members.clone(), self.path.clone());
+        let members = members.clone();
         let result = self.write(&members);
         // After a failure, the file may have either list.
         self.stored = result.is_ok().then(|| members.clone());
         Some(match result {
-            Ok(()) => Notice::MembersStored { members, path },
+            Ok(()) => self.notice_of(members),
             Err(error) => Notice::MembersNotStored {
                 members,
-                path,
+                path: self.path.clone(),
                 error,
             },
         })

@@ -96,6 +96,20 @@ fn a_cluster_restarts_from_its_files_and_given_addresses_win() {
 }
 
 #[test]
+fn a_node_says_that_its_file_replaces_the_given_list() {
+    run(async {
+        let (cluster, mut notices) = (grown(1).await, Notices::new());
+        let short = |it: &mut zab_tokio::Settings| it.peer_timeout /= 20;
+        let node = notices.watch(builder(&cluster, 0).settings(short));
+        stop(vec![node.start().await.unwrap()]).await;
+        let is_wanted = |it: &_| matches!(it, Notice::MembersStored { .. } | Notice::Stopped(_));
+        let notice = notices.wait_for(is_wanted).await.to_string();
+        let members = first(&cluster, 2).to_string();
+        assert!(notice.contains(&members), "{notice}");
+    });
+}
+
+#[test]
 fn refound_rewrites_the_file_unless_it_is_refused() {
     run(async {
         let cluster = grown(2).await;
