@@ -1,5 +1,5 @@
 # An image that takes the place of zookeeper or bitnami/zookeeper. From the root of the repository:
-#   docker build -f xtask/packaging/container/Dockerfile -t localhost/vivarium:0.1.12 .
+#   docker build -f xtask/packaging/container/Dockerfile -t localhost/vivarium:0.2.0 .
 FROM rust:1-bookworm AS build
 WORKDIR /source
 COPY . .
