@@ -143,9 +143,10 @@ pub(crate) fn a_client_that_only_pings_gets_recent_events_again_but_no_old_ones(
     let mut writer = connect(&mut ensemble, 0);
     let mut listener = connect(&mut ensemble, 0);
     resume_from_zero(&mut ensemble, 0, &mut listener);
-    // The timeout is eight ticks, so the last event is younger than the client's read timeout.
-    for (path, ticks) in [("/p", 8), ("/p/recent", 5)] {
+    // The timeout is eight ticks, so only the last event is younger than the client's read timeout.
+    for (path, ticks) in [("/p", 2), ("/p/recent", 5)] {
         ensemble.ask(0, &mut writer, &create(path, b"", 0));
+        assert_eq!(ensemble.receive(0, &mut listener).len(), 1);
         for _ in 0..ticks {
             ensemble.advance(TICK);
             ensemble.ask(0, &mut listener, &Request::Ping);
