@@ -434,7 +434,8 @@ pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Vio
     Ok(apply_after_crash(fault, server, cx))
 }
 
-/// A crash may remove the file that the fault is aimed at, or tear its other copy.
+/// A crash may remove the file that the fault is aimed at, or tear its other copy. If only the
+/// process has died, the torn copy is in the page cache.
 fn has_kept_target(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> bool {
     let disk = &cx.ensemble.hosts[server].disk;
     match fault {
@@ -443,7 +444,9 @@ fn has_kept_target(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> bool {
         | Fault::BreakSector { file, .. } => disk.durable_named(file).is_some(),
         Fault::TruncateSnapshot { .. } => disk.newest_snapshot().is_some(),
         Fault::LoseSegment { .. } => cx.ensemble.oracles.proven_segment(server).is_some(),
-        Fault::CorruptCopy { file, .. } => disk.has_two_copies(file),
+        Fault::CorruptCopy { file, .. } => {
+            disk.has_two_copies(file) && disk.as_cached().has_two_copies(file)
+        }
         _ => true,
     }
 }
