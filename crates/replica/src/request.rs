@@ -57,7 +57,10 @@ pub(crate) struct Answered {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AfterAnswer {
     KeepOpen,
+    /// The answer tells the client that its connection ends.
     Close,
+    /// The client gets no answer, and does not expect the close.
+    Disconnect,
 }
 
 /// The load outside a connection's pipeline that counts against its limits.

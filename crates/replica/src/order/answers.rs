@@ -514,6 +514,10 @@ impl Order {
                     None => self.finish(conn),
                 }
             }
+            AfterAnswer::Disconnect => {
+                zk_types::mutant!("refusal-closes-without-a-lease", return self.finish(conn));
+                self.close(conn);
+            }
         }
     }
 }

@@ -136,8 +136,8 @@ impl Order {
         }
     }
 
-    /// Closes a connection whose own request has ended it. The client expects that, so its last
-    /// replies need no lease, and no reset may discard them.
+    /// Closes a connection whose last reply ends it. The client expects that, so its last replies
+    /// need no lease, and no reset may discard them.
     pub(super) fn finish(&mut self, conn: ConnId) {
         if let Some(pipeline) = self.pipelines.get_mut(conn) {
             (pipeline.lease.send_until, pipeline.lease.renewed_at) = (None, None);
