@@ -162,6 +162,7 @@ fn a_last_reply_does_not_cancel_a_reset() {
     ensemble.complete_hung_write();
     ensemble.run();
     assert_eq!(ensemble.receive(0, &mut client).len(), 1);
+    ensemble.advance(MARGIN);
     commit_and_close(&mut ensemble, &client);
     assert!(ensemble.was_reset(0, client.conn));
 }
