@@ -4,6 +4,7 @@ use crate::printed_by;
 use rlimit::Resource;
 use std::fs::File;
 use std::iter;
+use std::sync::mpsc;
 use vivarium_server::{Ensemble, EnsembleError};
 
 const LIMIT: u64 = 150;
@@ -23,9 +24,9 @@ fn all_descriptors() -> Vec<File> {
 }
 
 #[track_caller]
-fn assert_names_the_limit(error: &EnsembleError) {
+fn assert_names_the_limit(error: &EnsembleError, limit: u64) {
     for text in [error.to_string(), format!("{error:?}")] {
-        assert!(text.contains("only 150 files"), "{text}");
+        assert!(text.contains(&format!("only {limit} files")), "{text}");
         assert!(text.contains("`ulimit -n`"), "{text}");
     }
 }
@@ -35,34 +36,40 @@ fn a_start_without_descriptors_names_the_limit() {
     without_descriptors(|mut taken| {
         // Its ports, then its directories.
         for _ in 0..4 {
-            assert_names_the_limit(&Ensemble::builder(1).launch().unwrap_err());
+            assert_names_the_limit(&Ensemble::builder(1).launch().unwrap_err(), LIMIT);
             taken.pop();
         }
         drop(taken);
         let mut ensemble = Ensemble::start_blocking(1).unwrap();
         ensemble.kill(1);
         let _taken = all_descriptors();
-        assert_names_the_limit(&ensemble.restart(1).unwrap_err());
+        assert_names_the_limit(&ensemble.restart(1).unwrap_err(), LIMIT);
     });
 }
 
 #[test]
 fn servers_without_descriptors_for_their_connections_name_the_limit() {
-    without_descriptors(|taken| {
-        drop(taken);
+    printed_by(|| {
         let mut runtime = tokio::runtime::Builder::new_current_thread();
         let runtime = runtime.enable_time().start_paused(true).build().unwrap();
-        let mut ensemble = Ensemble::builder(2).launch().unwrap();
-        // No election can end while the loops are held. The paused clock skips the wait.
-        let holds = [1, 2].map(|server| {
-            let (release, released) = std::sync::mpsc::channel::<()>();
-            let inspector = ensemble.inspector(server).unwrap();
-            inspector.inspect(move |_| _ = released.recv());
-            release
+        let mut ensemble = Ensemble::start_blocking(2).unwrap();
+        // Server 2 cannot end its election while server 1 is held. The paused clock skips the wait.
+        let (is_held, held) = mpsc::channel();
+        let (release, released) = mpsc::channel::<()>();
+        ensemble.inspector(1).unwrap().inspect(move |_| {
+            is_held.send(()).unwrap();
+            _ = released.recv();
         });
-        let taken = all_descriptors();
+        held.recv().unwrap();
+        ensemble.restart(2).unwrap();
+
+        // Taking all free descriptors would not do, because the servers close some at any moment.
+        // This limit leaves only the standard streams.
+        let (soft, hard) = Resource::NOFILE.get().unwrap();
+        Resource::NOFILE.set(3, hard).unwrap();
         let served = runtime.block_on(ensemble.serving());
-        drop((taken, holds));
-        assert_names_the_limit(&served.unwrap_err());
+        Resource::NOFILE.set(soft, hard).unwrap();
+        drop(release);
+        assert_names_the_limit(&served.unwrap_err(), 3);
     });
 }
