@@ -93,7 +93,7 @@ impl MembersFile {
     /// Reports that `members` come from this file.
     pub(crate) fn notice_of(&self, members: Members) -> Notice {
         let path = self.path.clone();
-        Notice::MembersStored { members, path }
+        Notice::MembersLoaded { members, path }
     }
 
     /// Writes `members` unless the file has them, and returns what to report.
@@ -101,15 +101,15 @@ impl MembersFile {
         if self.stored.as_ref() == Some(members) {
             return None;
         }
-        let members = members.clone();
+        let (members, path) = (members.clone(), self.path.clone());
         let result = self.write(&members);
         // After a failure, the file may have either list.
         self.stored = result.is_ok().then(|| members.clone());
         Some(match result {
-            Ok(()) => self.notice_of(members),
+            Ok(()) => Notice::MembersStored { members, path },
             Err(error) => Notice::MembersNotStored {
                 members,
-                path: self.path.clone(),
+                path,
                 error,
             },
         })

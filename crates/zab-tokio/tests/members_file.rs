@@ -102,8 +102,9 @@ fn a_node_says_that_its_file_replaces_the_given_list() {
         let short = |it: &mut zab_tokio::Settings| it.peer_timeout /= 20;
         let node = notices.watch(builder(&cluster, 0).settings(short));
         stop(vec![node.start().await.unwrap()]).await;
-        let is_wanted = |it: &_| matches!(it, Notice::MembersStored { .. } | Notice::Stopped(_));
+        let is_wanted = |it: &_| matches!(it, Notice::MembersLoaded { .. } | Notice::Stopped(_));
         let notice = notices.wait_for(is_wanted).await.to_string();
+        assert!(notice.contains("instead of the given list"), "{notice}");
         let members = first(&cluster, 2).to_string();
         assert!(notice.contains(&members), "{notice}");
     });
