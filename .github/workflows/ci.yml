@@ -158,7 +158,9 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: cargo install --locked cargo-semver-checks@0.52.0
       # This lists the breaks for the changelog. They are no failure.
-      - run: cargo semver-checks --baseline-rev 2780dfb --release-type minor
+      - run: >-
+          cargo semver-checks --baseline-rev 2780dfb --release-type minor
+          --exclude text-file --exclude vivarium-runtime --exclude zab-driver
         continue-on-error: true
 
   deny:
