@@ -235,7 +235,7 @@ impl Clients {
                             mistake.on_acknowledged(call.server, (&create.path, zxid), site)?;
                         }
                         if is_same_process {
-                            site.check_tree(call.server, call.began)?;
+                            site.check_tree(call.server, |write| write.at < call.began)?;
                         }
                     }
                     Message::new(opcode::CLOSE_SESSION).into_frame(2)

@@ -88,16 +88,16 @@ impl Histories {
         inherited.filter(|path| has(replica, path)).collect()
     }
 
-    /// A write that was acknowledged before the time `before`, and that the server lacks.
+    /// An acknowledged write that is due, and that the server lacks.
     pub(crate) fn missing_write(
         &self,
         history: HistoryId,
         replica: &Replica,
-        before: Micros,
+        is_due: impl Fn(&Write) -> bool,
     ) -> Option<&Write> {
         self.acknowledged(history)
             .iter()
-            .find(|write| write.at < before && !has(replica, &write.path))
+            .find(|write| is_due(write) && !has(replica, &write.path))
     }
 }
 

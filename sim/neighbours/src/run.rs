@@ -249,7 +249,7 @@ impl Run {
                 })?;
             }
             self.site
-                .check_tree(machine, self.stopped_serving[machine])?;
+                .check_first_tree(machine, self.stopped_serving[machine])?;
         }
         if was_serving
             && !is_serving

@@ -1,7 +1,7 @@
 //! All servers with their volumes: the operator's actions on them, and the checks that hold at any
 //! time.
 
-use crate::histories::{Histories, HistoryId};
+use crate::histories::{Histories, HistoryId, Write};
 use crate::machines::{Machines, machine_at};
 use crate::server::Server;
 use sim_core::Fault;
@@ -14,6 +14,8 @@ use sim_script::members::id;
 use sim_script::names::server_name;
 use sim_trace::trace::Kind;
 use std::collections::BTreeMap;
+use zab_core::Role;
+use zk_types::Zxid;
 
 pub(crate) struct Site {
     pub(crate) machines: Machines,
@@ -158,9 +160,28 @@ impl Site {
         })
     }
 
-    /// Checks that a serving server has no foreign write, and all that were acknowledged before the
-    /// time `before`.
-    pub(crate) fn check_tree(&self, index: usize, before: Micros) -> Result<(), Violation> {
+    /// Checks a server that has begun to serve. It must have the writes that were acknowledged before
+    /// the time `before`.
+    ///
+    /// A learner may join a leader that is deposed and does not know it yet, so it may lack later
+    /// epochs. That hides no loss: the leader was checked when it began, and so is each server that
+    /// acknowledges a write.
+    pub(crate) fn check_first_tree(&self, index: usize, before: Micros) -> Result<(), Violation> {
+        let last_epoch = match self.servers[index].role() {
+            Some(Role::Following { epoch, .. }) => Some(epoch),
+            _ => None,
+        };
+        self.check_tree(index, |write| {
+            write.at < before && last_epoch.is_none_or(|last| Zxid(write.zxid).epoch() <= last)
+        })
+    }
+
+    /// Checks that a serving server has no foreign write, and all acknowledged ones that are due.
+    pub(crate) fn check_tree(
+        &self,
+        index: usize,
+        is_due: impl Fn(&Write) -> bool,
+    ) -> Result<(), Violation> {
         let server = &self.servers[index];
         let Some(replica) = server.replica.as_ref().filter(|_| server.is_serving()) else {
             return Ok(());
@@ -170,7 +191,7 @@ impl Site {
             format!("serves {path}, which was written to another history")
         } else if let Some(write) = self
             .histories
-            .missing_write(server.history, replica, before)
+            .missing_write(server.history, replica, is_due)
         {
             format!("serves a tree without the acknowledged {}", write.path)
         } else {
