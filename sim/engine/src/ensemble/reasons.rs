@@ -72,9 +72,12 @@ impl Ensemble {
         host.last_verdict > since || now > since + VERDICT_INTERVAL_MAX
     }
 
-    /// Whether the newest tree of any running server is within this one's data limit.
+    /// Whether the newest tree of any running server is within this one's data limit. It learns
+    /// the size by dialling, so a peer whose name does not resolve is left out.
     pub(crate) fn data_fits(&self, server: usize) -> bool {
-        let running = self.hosts.iter().filter_map(Host::replica);
+        let can_ask = |peer: usize| peer == server || self.deployment.lost_name != Some(peer);
+        let hosts = self.hosts.iter().enumerate();
+        let running = hosts.filter_map(|(peer, host)| host.replica().filter(|_| can_ask(peer)));
         let newest = running.max_by_key(|replica| replica.applied());
         let bytes = newest.map_or(0, |replica| replica.show_memory().data);
         let limit = self.hosts[server]
