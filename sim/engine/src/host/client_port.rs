@@ -43,6 +43,10 @@ impl Process for Host {
         deadline.is_some_and(|deadline| deadline <= self.clock.local(now))
     }
 
+    fn last_input_at(&self) -> Micros {
+        self.last_input_at
+    }
+
     fn has_durable_log(&self) -> bool {
         self.replica()
             .map(|replica| replica.summary())

@@ -254,6 +254,7 @@ impl Host {
         let Some(replica) = self.replica.as_mut() else {
             return Ok(Step::Alive);
         };
+        self.last_input_at = now;
         self.records.input(local, wall, &input);
         Rule::NoServerPanic.checked();
         catch_panic(self.index, || replica.step(local, wall, input))?;

@@ -17,7 +17,7 @@ pub(super) struct LocalSessions {
     live: BTreeMap<i64, (Micros, Micros)>,
     /// By when each has ended.
     ended: BTreeMap<i64, Micros>,
-    last_step: Micros,
+    last_input_at: Micros,
     /// The last step that the server may have taken for the end of a pause. It then waits a tick.
     resumed_at: Micros,
 }
@@ -81,8 +81,8 @@ impl ClientPort {
         let (tick, clock, has_leader) =
             (settings.timing(server).tick, self.clock, self.has_leader());
         let locals = &mut self.locals;
-        let last_step = std::mem::replace(&mut locals.last_step, now);
-        if clock.may_have_passed(tick * 9 / 10, last_step, now) {
+        let before = std::mem::replace(&mut locals.last_input_at, process.last_input_at());
+        if clock.may_have_passed(tick * 9 / 10, before, now) {
             locals.resumed_at = now;
         }
         if self.may_close_all {
