@@ -89,6 +89,9 @@ impl Durability {
                 Finding::TornTail { .. }
                 | Finding::CopyRepaired { .. }
                 | Finding::StrayRemoved { .. } => {}
+                // The last start removed a corrupt segment and those before it, and a crash has
+                // brought back only an earlier one. The log then has a gap below the snapshot.
+                Finding::DamageBelowBase { .. } if self.awaits_repair(server) => {}
                 Finding::Damage { .. }
                 | Finding::DamageBelowBase { .. }
                 | Finding::Missing { .. }
