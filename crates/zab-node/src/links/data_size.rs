@@ -71,8 +71,9 @@ impl Links {
         let hinted = self.hint().into_iter().flat_map(Membership::voters);
         let voters = hinted.map(|(id, _)| id).chain(self.mesh.keys().copied());
         let voters: BTreeSet<ServerId> = voters.filter(|id| *id != self.me).collect();
+        // Behind a firewall, an observer has a route only to the port that it replicates from.
         for to in voters {
-            self.dial(Purpose::Inquiry { to }, to, PeerPort::Election);
+            self.dial(Purpose::Inquiry { to }, to, PeerPort::Quorum);
         }
     }
 
@@ -86,7 +87,7 @@ impl Links {
 
     pub(super) fn on_inquiry_reply(&mut self, server: ServerId, reply: &Handshake) {
         if reply.hello.sender != server || self.check_history(reply).is_err() {
-            let (to, port) = (server, PeerPort::Election);
+            let (to, port) = (server, PeerPort::Quorum);
             return self.effects.push_back(Effect::Refused { to, port });
         }
         // A server that lags may still have the size from before the data grew.

@@ -40,7 +40,7 @@ pub(super) enum Purpose {
     Callback {
         to: ServerId,
     },
-    /// A callback that asks for the size of the data.
+    /// A callback to a quorum port, which asks for the size of the data.
     Inquiry {
         to: ServerId,
     },

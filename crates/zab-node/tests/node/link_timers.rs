@@ -303,6 +303,22 @@ fn the_size_of_the_data_is_asked_for_once_per_sync_limit() {
     assert_eq!(server.links.next_deadline(), None);
 }
 
+/// Only that port has a route through `observerMasterPort`, which a firewall leaves open.
+#[test]
+fn the_size_of_the_data_is_asked_for_on_the_quorum_port() {
+    let mut server = Server::new();
+    let known = DataSize::new(Zxid::ZERO, 1);
+    server.links.begin_size_inquiries(server.now, known);
+    server.links.on_timeout(server.now + secs(10));
+    let dials = server.effects().into_iter().filter_map(|effect| {
+        let Effect::Dial { to, port, .. } = effect else {
+            return None;
+        };
+        Some((to, port))
+    });
+    assert_eq!(Vec::from_iter(dials), [(PEER, PeerPort::Quorum)]);
+}
+
 /// Reports have no deadline, which would wake a server that lacks nothing.
 #[test]
 fn the_pauses_between_reports_grow_from_five_to_three_hundred_ticks() {
