@@ -57,6 +57,29 @@ fn silent_for(epoch: u32, tick: Duration, seconds: u64) -> ActivityTable {
 }
 
 #[test]
+fn a_copy_forgets_an_unknown_session_after_its_deadline() {
+    let none = Sessions::new();
+    // This voter may only lag behind the session's creation.
+    assert_eq!(silent_for(1, TICK, 8).forget_closed(&none), []);
+
+    let mut copy = silent_for(1, TICK, 9);
+    let other = Sessions::from_entries([(SessionId(2), 6_000)]);
+    assert_eq!(copy.forget_closed(&other), [], "a scan is not due yet");
+    assert_eq!(copy.forget_closed(&none), [ID]);
+    assert_eq!(copy.sessions.len(), 0);
+}
+
+#[test]
+fn a_copy_keeps_an_open_session_after_its_deadline() {
+    let mut copy = silent_for(1, TICK, 9);
+    let closed = [SessionId(2), SessionId(3)];
+    let silent = copy.sessions[&ID];
+    copy.sessions.extend(closed.map(|id| (id, silent)));
+    assert_eq!(copy.forget_closed(&sessions()), closed);
+    assert!(copy.sessions.contains_key(&ID));
+}
+
+#[test]
 fn a_session_lasts_for_its_timeout_and_the_grace() {
     let mut lessor = term(1, 100);
     assert_eq!(lessor.terms(), Terms::new(TICK));
