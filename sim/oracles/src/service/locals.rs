@@ -81,8 +81,9 @@ impl ClientPort {
         let (tick, clock, has_leader) =
             (settings.timing(server).tick, self.clock, self.has_leader());
         let locals = &mut self.locals;
-        let before = std::mem::replace(&mut locals.last_input_at, process.last_input_at());
-        if clock.may_have_passed(tick * 9 / 10, before, now) {
+        let input_at = process.last_input_at();
+        let before = std::mem::replace(&mut locals.last_input_at, input_at);
+        if clock.may_have_passed(tick * 9 / 10, before, input_at) {
             locals.resumed_at = now;
         }
         if self.may_close_all {
