@@ -125,6 +125,7 @@ impl Process {
                     term.on_closed(session);
                 }
             }
+            Step::Forgotten(session) => tables::forget(&mut self.copy, session, cx)?,
             Step::TermBegan { epoch, timeouts_ms } => {
                 self.term = Some(Term::new(epoch, self.reports.tick, &timeouts_ms, cx.now));
             }

@@ -24,6 +24,8 @@ pub enum Step {
     ChangesReceived(ActivityTable),
     TableDropped,
     Closed(SessionId),
+    /// The copy has dropped a session that this server takes for closed.
+    Forgotten(SessionId),
     TermBegan {
         epoch: Epoch,
         timeouts_ms: Vec<(SessionId, i32)>,

@@ -4,7 +4,7 @@ use super::{Context, Span, Time, ms, ms_or_none};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use session::lease::{Activity, ActivityTable};
-use zk_types::Epoch;
+use zk_types::{Epoch, SessionId};
 
 pub(super) fn grace(table: &ActivityTable) -> Option<Span> {
     table.terms.map(|terms| Span::of(terms.grace()))
@@ -22,6 +22,22 @@ pub(super) fn update(copy: &mut ActivityTable, changes: ActivityTable) {
     (copy.version, copy.as_of, copy.terms) = (changes.version, changes.as_of, changes.terms);
     copy.reports.extend(changes.reports);
     copy.sessions.extend(changes.sessions);
+}
+
+/// Until a session's deadline, a lease may rely on its entry.
+pub(super) fn forget(
+    copy: &mut ActivityTable,
+    session: SessionId,
+    cx: &Context<'_>,
+) -> Result<(), Violation> {
+    let (as_of, grace) = (Time(copy.as_of), grace(copy).unwrap_or(Span::ZERO));
+    let is_live = |it: &Activity| as_of <= Time(it.at) + Span::from_ms(it.timeout_ms) + grace;
+    let Some(activity) = copy.sessions.remove(&session).filter(is_live) else {
+        return Ok(());
+    };
+    let (id, entry) = (session.0, activity_text(Some(&activity)));
+    let what = format!("drops session {id:#x} from a copy as of {as_of}, in which it is {entry}");
+    Err(Rule::TableCopied.violated_by(cx.server, &what))
 }
 
 /// A copy that has skipped changes would pass for the newest table without their reports.
