@@ -146,6 +146,19 @@ pub(crate) fn files_that_are_not_whole_are_only_read_and_the_defect_names_one() 
 }
 
 #[test]
+fn of_two_histories_in_a_row_only_the_last_is_written() {
+    let (mut disk, _) = member();
+    let (mut wal, ..) = recover(&config(), &mut disk);
+    wal.write_history(Ticket(1), b"an earlier history".to_vec());
+    wal.write_history(Ticket(2), b"a later history".to_vec());
+    run(&mut wal, &mut disk, |_, _| {});
+    let settled = Vec::from_iter(std::iter::from_fn(|| wal.poll_settled()));
+    assert_eq!(settled, [Settled::Written(Ticket(2))]);
+    let (wal, ..) = recover(&config(), &mut disk);
+    assert_eq!(wal.recovered_history(), b"a later history");
+}
+
+#[test]
 fn a_lost_history_is_noticed_from_the_first_record_on() {
     let mut harness = Harness::without_crash_checks(1);
     harness.promise(1);

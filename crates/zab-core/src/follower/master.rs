@@ -207,7 +207,7 @@ impl Follower {
             .get_mut(&link)
             .expect("the link has a learner");
         if !matches!(learner.stage, LearnerStage::Connected) {
-            return learner.on_readmitted(epoch, accepted, standing);
+            return learner.on_readmitted(now, epoch, accepted, standing);
         }
         learner.on_info(cx, now, accepted, standing);
         self.admit_observers(cx);

@@ -215,7 +215,7 @@ impl Leader {
                 } else {
                     // A second `FOLLOWERINFO` confirms that a server which lost its disk has
                     // regained its vote.
-                    self.on_readmitted(link, accepted, standing)
+                    self.on_readmitted(now, link, accepted, standing)
                 }
             }
             Message::AckEpoch {

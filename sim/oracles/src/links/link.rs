@@ -186,6 +186,8 @@ impl Link {
         match *message {
             PeerMessage::FollowerInfo { accepted, standing } => {
                 (self.accepted, self.standing) = (accepted, Some(standing));
+                // A second one acknowledges the writes of a readmission.
+                self.acked_at = now;
             }
             PeerMessage::LeaderInfo { .. } => {
                 self.has_epoch = true;

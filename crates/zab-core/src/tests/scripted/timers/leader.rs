@@ -5,10 +5,11 @@ use crate::interface::DiskMark;
 use crate::io::Note;
 use crate::pacer::Pacer;
 use crate::tests::scripted::at_leader::{
-    accept, connect, link, offering_snapshot, send_ack_epoch, send_info,
+    EPOCH, accept, connect, link, offering_snapshot, send_ack_epoch, send_info,
 };
 use crate::tests::scripted::heartbeats::{has_noted, join};
 use crate::tests::scripted::timeouts::answer_pings;
+use crate::tests::scripted::voter_states::with_an_amnesiac;
 
 fn second_answers(machine: &mut Machine) {
     answer_pings(machine, &[2]);
@@ -184,6 +185,27 @@ fn a_silent_or_slow_learner_is_dropped_at_its_limit() {
         let drops = |it: &Machine| closes(link(3), why)(it) && has_lost_the_third(it, Some(why));
         assert_limit(&machine, limit + MICRO, peers, &drops);
     }
+}
+
+/// The learner's records wait behind the writes of its readmission, which take four fsyncs.
+#[test]
+fn a_confirmed_readmission_shows_that_the_learners_disk_works() {
+    let mut machine = with_an_amnesiac();
+    machine.propose(&[1]);
+    for peer in [2, 3] {
+        machine.recv(link(peer), Message::Ack { zxid: z(2, 2) });
+    }
+    let settings = config(1, 5);
+    let disk_timeout = settings.tick * settings.sync_limit * 3;
+    let answer = |machine: &mut Machine| answer_pings(machine, &[2, 3, 4]);
+    let drops = closes(link(4), CloseReason::Slow);
+    let [mut machine, _] = run_up_to(&machine, disk_timeout - settings.tick, &answer, &drops);
+    let confirmation = Message::FollowerInfo {
+        accepted: EPOCH,
+        standing: Standing::Member,
+    };
+    machine.recv(link(4), confirmation);
+    assert_limit(&machine, disk_timeout + MICRO, &answer, &drops);
 }
 
 #[test]
