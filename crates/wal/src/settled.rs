@@ -80,7 +80,7 @@ impl WalConfig {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Settled {
     /// An append, a truncation, a promise or a history is durable, and with it all that was queued
-    /// earlier. Of the appends in one write, or of histories in a row, only the last may be reported.
+    /// earlier. Of the appends in one write, only the last is reported.
     Written(Ticket),
     /// A snapshot of this server's own state is complete, durable, and the newest one.
     SnapshotTaken {

@@ -151,9 +151,20 @@ fn of_two_histories_in_a_row_only_the_last_is_written() {
     let (mut wal, ..) = recover(&config(), &mut disk);
     wal.write_history(Ticket(1), b"an earlier history".to_vec());
     wal.write_history(Ticket(2), b"a later history".to_vec());
-    run(&mut wal, &mut disk, |_, _| {});
+    let mut syncs = 0;
+    run(&mut wal, &mut disk, |_, task| {
+        syncs += u32::from(
+            task.op
+                == DiskOp::Sync {
+                    file: in_log("history"),
+                },
+        );
+    });
     let settled = Vec::from_iter(std::iter::from_fn(|| wal.poll_settled()));
-    assert_eq!(settled, [Settled::Written(Ticket(2))]);
+    assert_eq!(
+        (syncs, settled),
+        (2, [1, 2].map(Ticket).map(Settled::Written).into())
+    );
     let (wal, ..) = recover(&config(), &mut disk);
     assert_eq!(wal.recovered_history(), b"a later history");
 }

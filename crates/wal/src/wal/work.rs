@@ -27,8 +27,9 @@ pub(crate) enum Work {
         ticket: Ticket,
         promise: Promise,
     },
+    /// The last of one or more values in a row, with the tickets of all.
     History {
-        ticket: Ticket,
+        tickets: Vec<Ticket>,
         payload: Vec<u8>,
     },
     Install {
@@ -110,7 +111,7 @@ pub(crate) enum InFlight {
     },
     /// Without a ticket, the log raises the promise by itself.
     Promise(Option<Ticket>),
-    History(Ticket),
+    History(Vec<Ticket>),
     SetAside(Ticket),
     /// Takes the lane until the files that are not whole have been replaced.
     OldFiles,
