@@ -158,9 +158,7 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: cargo install --locked cargo-semver-checks@0.52.0
       # This lists the breaks for the changelog. They are no failure.
-      - run: >-
-          cargo semver-checks --baseline-rev 2780dfb --release-type minor
-          --exclude text-file --exclude vivarium-runtime --exclude zab-driver
+      - run: cargo semver-checks --baseline-rev 87a0b231 --release-type minor
         continue-on-error: true
 
   deny:

@@ -10,16 +10,20 @@ use text_file::{check_line, decode, read_file};
 ///
 /// # Errors
 /// A message that names the file, and the first invalid line if there is one.
+#[expect(clippy::print_stderr, reason = "every command shows the warnings")]
 pub fn read_scenario(file: &Path) -> Result<Scenario, String> {
-    read_with(Scenario::read, file)
-}
-
-/// Reads a scenario file with the shipped mechanisms, whatever it says about them.
-///
-/// # Errors
-/// As [`read_scenario`].
-pub fn read_scenario_as_shipped(file: &Path) -> Result<Scenario, String> {
-    read_with(Scenario::read_as_shipped, file)
+    let name = file.display();
+    let bytes = read_file(file).map_err(|error| format!("cannot read {name}: {error}"))?;
+    let text = decode(&bytes);
+    for (number, line) in (1..).zip(text.lines()) {
+        check_line(number, without_comment(line)).map_err(|error| format!("{name}: {error}"))?;
+    }
+    let scenario = Scenario::read(&text).and_then(check_rule);
+    let scenario = scenario.map_err(|error| format!("{name}: {error}"))?;
+    for warning in &scenario.warnings {
+        eprintln!("warning: {name}: {warning}");
+    }
+    Ok(scenario)
 }
 
 /// The `.zks` files in a folder and below it, in the order of their paths.
@@ -39,25 +43,6 @@ pub fn scenario_files(folder: &Path) -> Result<Vec<PathBuf>, String> {
     }
     files.sort();
     Ok(files)
-}
-
-#[expect(clippy::print_stderr, reason = "every command shows the warnings")]
-fn read_with(
-    parse: fn(&str) -> Result<Scenario, ReadError>,
-    file: &Path,
-) -> Result<Scenario, String> {
-    let name = file.display();
-    let bytes = read_file(file).map_err(|error| format!("cannot read {name}: {error}"))?;
-    let text = decode(&bytes);
-    for (number, line) in (1..).zip(text.lines()) {
-        check_line(number, without_comment(line)).map_err(|error| format!("{name}: {error}"))?;
-    }
-    let scenario = parse(&text).and_then(check_rule);
-    let scenario = scenario.map_err(|error| format!("{name}: {error}"))?;
-    for warning in &scenario.warnings {
-        eprintln!("warning: {name}: {warning}");
-    }
-    Ok(scenario)
 }
 
 /// Checks the expected rule, because the scenario language does not know the rules.

@@ -45,7 +45,6 @@ fn a_search_without_runs_is_a_usage_error() {
 fn bad_input_is_a_usage_error() {
     for arguments in [
         "--svg missing/drawing.svg",
-        "shipped missing",
         "replay --trace missing",
         "replay --scenario missing",
         "replay --profile lite --commands nonsense",
@@ -67,36 +66,6 @@ fn the_debugger_replays_a_scenario_with_a_mutant() {
     let arguments = "replay --scenario replay.zks --mutant commit-without-a-quorum --commands";
     let (out, _) = simulate(&format!("{arguments} goto\tbroken"), 0);
     assert!(out.contains("S21"), "{out}");
-}
-
-#[cfg(mutants)]
-#[test]
-fn with_the_shipped_mechanisms_only_a_violated_rule_fails() {
-    let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("shipped");
-    std::fs::create_dir_all(&folder).unwrap();
-    // Only fast failover replaces the leader before the faults end.
-    let failover =
-        "bare mechanisms\nat 2s: isolate s3 for 1s\nwhen s2 leads: c1 sync /\nfaults end at 2.5s";
-    for (name, text) in [
-        ("failover.zks", failover),
-        (
-            "skips.zks",
-            "at 2s: c1 sync /\nfaults end at 1s\nexpect c1 sync /",
-        ),
-        ("void.zks", "expect void"),
-    ] {
-        std::fs::write(folder.join(name), text).unwrap();
-    }
-    simulate("--scenario shipped/failover.zks", 15);
-    let (out, _) = simulate("shipped shipped", 0);
-    let totals = "2 ran, 0 failed, 0 void, 1 with a skipped action, 1 with an unmet expectation";
-    assert!(out.contains(totals) && out.contains("skips.zks"), "{out}");
-    let (out, _) = simulate("shipped shipped --mutant commit-without-a-quorum", 10);
-    assert!(
-        out.contains("failover.zks: ") && out.contains("S21"),
-        "{out}"
-    );
-    simulate("shipped shipped/void.zks", 2);
 }
 
 #[cfg(mutants)]
@@ -267,7 +236,7 @@ fn only_the_text_output_folds_failed_attempts() {
 
 #[test]
 fn every_output_says_if_the_mechanisms_are_off() {
-    for (line, are_off) in [("", false), ("seed 7", true), ("bare mechanisms", true)] {
+    for (line, are_off) in [("", false), ("seed 7", false), ("bare mechanisms", true)] {
         let file = scenario("bare", &format!("{line}\nfaults end at 100ms"));
         let views = "--svg bare.svg --html bare.html --trace";
         let mut outputs = vec![
@@ -326,15 +295,13 @@ fn the_player_for_real_servers_skips_expected_lines_only_on_request() {
 }
 
 #[test]
-fn a_wrong_reply_fails_a_delayed_run_and_is_only_listed_by_shipped() {
+fn a_wrong_reply_fails_a_delayed_run() {
     let text = "at 1s: c1 sync / -> error\nat 1s: crash s1 process back 3ms\n\
                 at 1s: pause s1 for 1ms\nat 2s: c1 sync / -> no reply\nfaults end at 3s";
     let (out, _) = simulate(&format!("{} --json", scenario("replies", text)), 15);
     let run = &objects(&out)[0];
     assert_eq!(run["delay"]["ms"], 4);
     assert!(run["failure"].as_str().unwrap().contains("line 4"), "{out}");
-    let (out, _) = simulate("shipped replies.zks", 0);
-    assert!(out.contains("Differs: replies.zks: line 4"), "{out}");
 }
 
 #[test]

@@ -69,7 +69,6 @@ fn every_scenario_violates_a_rule_with_each_of_its_mutants() {
 #[test]
 fn every_scenario_states_its_point() {
     let mut files = scenarios();
-    files.retain(|file| !file.parent().unwrap().ends_with("extra-runs"));
     assert!(!files.is_empty());
     files.retain(|file| {
         let scenario = read(file);
@@ -122,10 +121,7 @@ fn every_scenario_in_the_table_of_mutants_names_its_mutant() {
 
 #[test]
 fn a_scenario_is_read_as_it_is_printed() {
-    let files = scenarios();
-    let sample = files.iter().step_by(10);
-    let shipped = sample.map(|file| sim::read_scenario_as_shipped(file).unwrap());
-    for scenario in files.iter().map(|file| read(file)).chain(shipped) {
+    for scenario in scenarios().iter().map(|file| read(file)) {
         let printed = scenario.print().expect("it is printable");
         assert_eq!(Scenario::read(&printed), Ok(scenario), "{printed}");
     }
@@ -137,7 +133,7 @@ fn the_shipped_mechanisms_follow_the_tick_and_yield_to_knobs_in_any_order() {
         "shipped mechanisms",
         "knob tick = 50000",
         // The value with `bare mechanisms`.
-        "knob applies_ahead = false",
+        "knob holding = \"nowhere\"",
         "knob undo_window = 7",
     ];
     for _ in 0..lines.len() {
@@ -145,10 +141,7 @@ fn the_shipped_mechanisms_follow_the_tick_and_yield_to_knobs_in_any_order() {
         let scenario = Scenario::read(&lines.join("\n")).unwrap();
         let knobs = &scenario.script.knobs;
         assert_eq!(knobs.failover_timeout, Some(25_000), "{lines:?}");
-        assert!(
-            knobs.holds_first_clients && !knobs.applies_ahead,
-            "{lines:?}"
-        );
+        assert!(!knobs.holding.is_on_at(0), "{lines:?}");
         assert_eq!(knobs.undo_window, Some(7), "{lines:?}");
         let printed = scenario.print().unwrap();
         assert_eq!(printed.matches("knob ").count(), 3, "{printed}");
@@ -157,23 +150,29 @@ fn the_shipped_mechanisms_follow_the_tick_and_yield_to_knobs_in_any_order() {
 }
 
 #[test]
-fn only_a_statement_or_a_seed_turns_the_mechanisms_off() {
+fn only_a_statement_turns_the_mechanisms_off() {
     for (text, mechanisms) in [
         ("faults end at 1s", Mechanisms::Shipped),
         ("noise latency \"on\" # seed 7", Mechanisms::Shipped),
         ("seed 7\nshipped mechanisms", Mechanisms::Shipped),
         ("bare mechanisms", Mechanisms::Bare),
         ("seed 7\nbare mechanisms", Mechanisms::Bare),
-        ("seed 0", Mechanisms::AsRecorded),
+        ("seed 0", Mechanisms::Shipped),
     ] {
         let scenario = Scenario::read(text).expect(text);
         let are_on = scenario.script.knobs.failover_timeout.is_some();
         assert_eq!(scenario.mechanisms, mechanisms, "{text}");
         assert_eq!(are_on, mechanisms == Mechanisms::Shipped, "{text}");
         assert_eq!(Scenario::read(&scenario.print().unwrap()), Ok(scenario));
-        let shipped = Scenario::read_as_shipped(text).expect(text);
-        assert!(shipped.script.knobs.failover_timeout.is_some(), "{text}");
     }
+}
+
+#[test]
+fn the_deleted_knobs_of_earlier_releases_do_nothing() {
+    let knobs = "knob feeds_only_members = false\nknob holds_first_clients = false\n\
+                 knob random_passwords = false\nknob status_sharing = 0\nknob sharing = 1";
+    let read = |lines: &str| Scenario::read(&format!("seed 7\n{lines}")).unwrap();
+    assert_eq!(read(knobs), read(""));
 }
 
 #[test]

@@ -41,7 +41,7 @@ fn a_shrunk_run_is_minimal_and_violates_the_same_rule() {
     let play = |text: &str| sim::run_scenario(&Scenario::read(text).expect("it is read"));
     let rule = whole.rule.expect("it failed");
     assert!(text.contains(&format!("# Rule: {rule}")), "{text}");
-    assert!(text.contains("\nbare mechanisms\n"), "{text}");
+    assert!(!text.contains("mechanisms"), "{text}");
     assert!(play(&text).surprise.is_some_and(|it| it.contains(&rule)));
     // Declaring the fault is the fix. It may also make an action impossible.
     let fixed = text.replace("knob has_scripted_faults = false", "");

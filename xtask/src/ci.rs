@@ -1,6 +1,5 @@
 //! `cargo xtask ci`: runs the lints and tests of CI. `--long` adds differential and mutation
-//! testing, all golden runs, the scenarios with the shipped mechanisms, faults on real servers, and
-//! the examples that are workspaces of their own.
+//! testing, all golden runs, faults on real servers, and the examples that are workspaces of their own.
 
 use crate::{platform, read_options, simulate, test, workbench};
 use anyhow::{Context, Result};
@@ -16,14 +15,12 @@ Usage: cargo xtask ci [--long [--strict]]
 
   --long   Also run all of `tidy`, compare behaviour with Apache ZooKeeper, check
            that the simulator finds a sample of deliberate bugs, repeat all golden
-           runs, run the scenarios with the shipped mechanisms, run twenty seeds on
-           real servers and a hundred on the example store, and run the examples
-           on compio and turmoil.
+           runs, run twenty seeds on real servers and a hundred on the example store,
+           and run the examples on compio and turmoil.
   --strict Fail if Apache ZooKeeper cannot be installed, instead of skipping it.";
 
-const LONG_COMMANDS: [&[&str]; 5] = [
+const LONG_COMMANDS: [&[&str]; 4] = [
     &["simulate", "golden"],
-    &["simulate", "shipped"],
     &["interop", "--only", "differential"],
     &["mutants", "--quick"],
     &["real", "--seeds", "0..20"],

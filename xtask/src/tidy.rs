@@ -1,7 +1,6 @@
 //! Repository checks.
 
 mod dependencies;
-mod extra_runs;
 mod files;
 mod links;
 mod modules;
@@ -103,7 +102,7 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
 
 /// Runs every check, even after a failure, and returns whether all passed.
 fn check(depth: Depth) -> Result<bool> {
-    let quick: [(&str, Check); 9] = [
+    let quick: [(&str, Check); 8] = [
         ("formatting", tools::check_formatting),
         ("dependencies and layers", dependencies::check),
         ("files", files::check),
@@ -112,7 +111,6 @@ fn check(depth: Depth) -> Result<bool> {
         ("modules", modules::check),
         ("links between documents", links::check),
         ("pages that programs name", printed::check),
-        ("cited scenarios", extra_runs::check),
     ];
     let lints: [(&str, Check); 2] = [
         ("clippy", tools::check_clippy),

@@ -6,7 +6,7 @@ use std::format;
 use std::string::String;
 use std::vec::Vec;
 use zab_core::io::Message;
-use zab_core::{Conflict, Notification, Outline, PeerState, Vote};
+use zab_core::{Conflict, History, Notification, Outline, PeerState, Vote};
 use zk_types::{
     Chain, Epoch, EpochSegments, Membership, Record, RecordBody, ServerId, SnapshotId,
     SnapshotMeta, Standing, Zxid,
@@ -183,29 +183,20 @@ fn a_handshake_with_its_checksums() {
     };
     handshake.history = b"id".into();
     handshake.quorum_sum = QuorumSum::new(&members, true);
-    let payload = "01 'VIVP' 000a 01 00 0000000000000001 0000000000000009 0000000000000002
-        6fcfe8c4 00 0000000000000005 0000  07 01 00 05 'a:1:2' 01 373bd341 00  02 'id'  775f54d8 01";
-    let released = Handshake {
-        version: 10,
-        ..handshake.clone()
-    };
-    let read = PeerFrame::read(port, &parse(payload));
-    assert_eq!(read, Ok(PeerFrame::Handshake(released)));
-    let payload = payload.replace("000a", "000b") + " 00 00";
-    check(port, PeerFrame::Handshake(handshake), &payload);
+    let payload = "01 'VIVP' 000b 01 00 0000000000000001 0000000000000009 0000000000000002
+        6fcfe8c4 00 0000000000000005 0000  07 01 00 05 'a:1:2' 01 373bd341 00  02 'id'  775f54d8 01
+        00 00";
+    check(port, PeerFrame::Handshake(handshake), payload);
 }
 
 /// The fields of a history are private to `zab-core`, so its debug output shows where each went.
 #[test]
 fn histories() {
     const LABEL: &str = "id: HistoryId(7), agreement: Unanimous, since: e3, ballot: e4";
-    let history = postcard::from_bytes(&parse("01 07020304  01 0506  00")).unwrap();
+    let history: History = postcard::from_bytes(&parse("01 07020304  01 0506  00")).unwrap();
     let text = format!("{history:?}");
     assert!(text.contains(LABEL), "{text}");
     assert!(text.contains("epoch: e5, value: 6"), "{text}");
-    let released = parse("02 16 01 07020304  01 0506  00");
-    let frame = PeerFrame::Message(Message::History { history });
-    assert_eq!(PeerFrame::read(PortKind::Quorum, &released), Ok(frame));
 
     let fields = "01 07020304  01 0506  00  01 01 02 0801 0901  01 08 0a";
     let history = postcard::from_bytes(&parse(fields)).unwrap();
@@ -217,10 +208,7 @@ fn histories() {
         text.contains(&voters) && text.contains(&readmission),
         "{text}"
     );
-    let (history, mut wire) = (Message::History { history }, Vec::new());
-    PeerFrame::Message(history.clone()).encode_for(10, &mut wire);
-    assert_eq!(wire[4..wire.len() - 4], released);
-    message(&format!("16 {fields}"), history);
+    message(&format!("16 {fields}"), Message::History { history });
 
     let bytes = parse("01 07020304  01 0108 0109 0a  01 01 00 0b  01 0c 010d");
     let outline: Outline = postcard::from_bytes(&bytes).unwrap();

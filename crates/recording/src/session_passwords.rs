@@ -59,10 +59,9 @@ impl core::fmt::Debug for SessionPasswords {
 
 impl SessionPasswords {
     pub(crate) fn new(settings: &Settings, started: WallTime) -> Self {
-        let generator = || PasswordGenerator::new(settings, started);
         SessionPasswords {
             secrets: settings.session_secrets.clone(),
-            generator: settings.random_passwords.then(generator),
+            generator: Some(PasswordGenerator::new(settings, started)),
             ..SessionPasswords::default()
         }
     }

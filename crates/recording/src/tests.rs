@@ -184,14 +184,17 @@ fn a_torn_final_frame_is_tolerated() {
 }
 
 #[test]
-fn a_server_that_ran_with_a_seed_of_zeros_replays() {
+fn a_server_that_ran_with_a_seed_of_zeros_starts_in_a_replay() {
     let mut settings = Settings::from(config());
-    (settings.config.seed, settings.is_replay) = ([0; 32], true);
-    let replayed = replay_of(&recorded_run_with(settings)).unwrap();
-    assert_eq!(
-        (replayed.difference, replayed.ending),
-        (None, Ending::ServerEnded)
-    );
+    settings.config.seed = [0; 32];
+    let (json, mut entries) = (serde_json::to_string(&settings).unwrap(), recorded_run());
+    edit(&mut entries, |entry| {
+        if let Entry::Start { moment, .. } = *entry {
+            *entry = begin(1, moment, serde_json::from_str(&json).unwrap());
+        }
+    });
+    let replayed = replay_of(&entries).unwrap();
+    assert!(replayed.disk_operations > 0, "{replayed:?}");
 }
 
 #[test]

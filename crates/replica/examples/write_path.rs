@@ -2,8 +2,7 @@
 //! prints the nanoseconds per write on a standalone server. Run it under
 //! `valgrind --tool=callgrind --cache-sim=yes` for instruction and cache-miss counts, which do not
 //! depend on the machine's load. With the argument `reads`, it measures `getData` instead. With
-//! `sessions` it measures the opening of sessions, and with `sessions derived` the same without
-//! random passwords.
+//! `sessions` it measures the opening of sessions.
 #![expect(clippy::print_stdout, reason = "the example prints its result")]
 #![allow(
     clippy::disallowed_methods,
@@ -36,11 +35,11 @@ const CONNECT_RESPONSE_BYTES: usize = 41;
 fn main() {
     let has_argument = |name| std::env::args().any(|argument| argument == name);
     if has_argument("sessions") {
-        return open_sessions(server(!has_argument("derived")));
+        return open_sessions(server());
     }
     let reads = has_argument("reads");
     let reply_bytes = REPLY_BYTES + if reads { 4 + VALUE.len() } else { 0 };
-    let mut server = server(true);
+    let mut server = server();
     let mut clients: Vec<Client> = (0..CLIENTS).map(|_| server.connect()).collect();
     for node in 0..NODES {
         let received = server.ask(&mut clients[0], &create(&path(node), &VALUE, 0));
@@ -104,16 +103,14 @@ fn open_sessions(mut server: Standalone) {
     println!("{}", best.min().expect("ROUNDS is not 0").as_nanos());
 }
 
-fn server(random_passwords: bool) -> Standalone {
+fn server() -> Standalone {
     let config = replica::Config {
         segment_bytes: 64 << 20,
         snapshot_txns: u32::MAX,
         fetch_nodes_min: 2 * NODES,
         ..config()
     };
-    let mut settings = replica::Settings::from(config);
-    settings.random_passwords = random_passwords;
-    Standalone::start_on(MemoryDisk::default(), settings)
+    Standalone::start_on(MemoryDisk::default(), config)
 }
 
 fn path(node: usize) -> String {

@@ -81,24 +81,19 @@ pub(crate) fn password_hash(txn: &Txn, payload: &[u8]) -> Option<PasswordHash> {
     Some(PasswordHash(payload.get(OPENING_BYTES..)?.try_into().ok()?))
 }
 
-/// The transaction, of no session, from which new sessions get random passwords, or derived ones
-/// again. All releases apply an error as a no-op.
-pub(crate) fn password_switch(is_random: bool) -> Txn {
-    Txn::Error(match is_random {
-        true => ErrorCode::AuthFailed,
-        false => ErrorCode::Unimplemented,
-    })
-}
+/// The transaction, of no session, from which new sessions get random passwords. All releases apply
+/// an error as a no-op.
+pub(crate) const PASSWORD_SWITCH: Txn = Txn::Error(ErrorCode::AuthFailed);
 
-/// The argument of [`password_switch`], if that made the transaction.
+/// Whether new sessions get random passwords after this transaction, if it decides that. A leader
+/// of 0.2.0 could also switch back.
 #[inline]
 pub(crate) fn switched_passwords(header: &TxnHeader, txn: &Txn) -> Option<bool> {
     if header.session != SessionId::NONE {
         return None;
     }
-    [true, false]
-        .into_iter()
-        .find(|is_random| *txn == password_switch(*is_random))
+    let is_random = *txn == PASSWORD_SWITCH;
+    (is_random || *txn == Txn::Error(ErrorCode::Unimplemented)).then_some(is_random)
 }
 
 /// Makes a large value refer to the `payload` that was encoded from it, so that the tree and the

@@ -12,7 +12,7 @@ pub struct Handshake {
     /// Whether the operator marked its disk as new.
     pub mark: DiskMark,
     /// Always sent as `true`, and ignored on receipt. Callers serialise this struct, so the field's
-    /// name and position are a format, and 0.1.12 sends no heartbeats to a peer that says `false`.
+    /// name and position are a format.
     pub(crate) reads_heartbeats: bool,
     /// Its history, if it has [`crate::Settings::history`].
     pub outline: Option<Outline>,

@@ -222,7 +222,7 @@ impl Ensemble {
         // A server that crashes in the middle of a step had no chance to close anything.
         let is_open = |conn| step == Step::Alive && host.is_reading(conn);
         self.oracles.check_unauthenticated(server, is_open)?;
-        if let Some(replica) = host.replica().filter(|_| env.settings.feeds_only_members) {
+        if let Some(replica) = host.replica() {
             let (current, pending) = replica.known_members();
             let lists = [current].into_iter().chain(pending);
             self.oracles

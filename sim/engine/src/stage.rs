@@ -114,10 +114,8 @@ impl Stage {
             sync_limit: setup.sync_limit.unwrap_or(drawn.sync_limit),
             failover_timeout: setup.failover_ms.map(|ms| ms * 1_000),
             scrub_interval: setup.scrub_ms.map(|ms| ms * 1_000),
-            applies_ahead: true,
             holding: Rollout::Everywhere,
             digests: Rollout::Everywhere,
-            status_sharing: u16::MAX,
             think_time: 10_000,
             faults_end: Micros::MAX / 4,
             has_scripted_faults: true,
@@ -327,16 +325,20 @@ impl Stage {
 
     /// Waits until every member serves, and every server has applied everything that was committed.
     pub fn settle(&mut self) {
-        let is_ready = |replica: &replica::Replica| {
-            replica.is_serving() || replica.members().get(replica.config().me).is_none()
-        };
-        self.run_until("servers agree", |world| {
+        self.run_until("members agree", |world| {
             let Ensemble { oracles, hosts, .. } = &world.ensemble;
+            let Some(leader) = world.ensemble.leader().and_then(|it| hosts[it].replica()) else {
+                return false;
+            };
+            // A server that is no member gets no data.
+            let is_ready = |replica: &replica::Replica| {
+                let members = leader.members();
+                !members.is_empty() && members.get(replica.config().me).is_none()
+                    || replica.is_serving() && replica.applied() == oracles.ledger.last()
+            };
             hosts
                 .iter()
                 .all(|host| host.replica().is_some_and(is_ready))
-                && world.ensemble.leader().is_some()
-                && oracles.disagreement(hosts).is_none()
         });
     }
 

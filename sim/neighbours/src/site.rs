@@ -163,16 +163,24 @@ impl Site {
     /// Checks a server that has begun to serve. It must have the writes that were acknowledged before
     /// the time `before`.
     ///
-    /// A learner may join a leader that is deposed and does not know it yet, so it may lack later
-    /// epochs. That hides no loss: the leader was checked when it began, and so is each server that
+    /// A learner may join a leader that is deposed and does not know it yet, so for
+    /// `syncLimit` it may lack the writes of later epochs. That hides no loss: the leader was checked when it began, and so is each server that
     /// acknowledges a write.
     pub(crate) fn check_first_tree(&self, index: usize, before: Micros) -> Result<(), Violation> {
         let last_epoch = match self.servers[index].role() {
             Some(Role::Following { epoch, .. }) => Some(epoch),
             _ => None,
         };
+        let sync_timeout = self.machines.settings.longest_sync_timeout();
+        let now = self.machines.env.now();
         self.check_tree(index, |write| {
-            write.at < before && last_epoch.is_none_or(|last| Zxid(write.zxid).epoch() <= last)
+            let is_later = last_epoch.is_some_and(|last| Zxid(write.zxid).epoch() > last);
+            let is_excused = is_later && now - write.at <= sync_timeout;
+            if write.at < before && is_excused {
+                Rule::SeparateHistories
+                    .excused("because this learner's leader may not know yet that it is deposed");
+            }
+            write.at < before && !is_excused
         })
     }
 

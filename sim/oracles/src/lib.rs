@@ -26,6 +26,7 @@ pub mod load;
 pub mod log_matching;
 pub mod memory;
 pub mod observation;
+mod outage;
 pub mod peer_auth;
 pub mod quorum_model;
 mod quota_notices;

@@ -75,12 +75,11 @@ pub struct Scenario {
 }
 
 impl Scenario {
-    /// The recording of a run, which only demands that `script` passes. Its knobs name each
-    /// mechanism that the run has.
+    /// The recording of a run, which only demands that `script` passes.
     pub fn of(script: Script) -> Self {
         Scenario {
             title: Vec::new(),
-            mechanisms: Mechanisms::Bare,
+            mechanisms: Mechanisms::Shipped,
             has_seed: true,
             script,
             anchored: Vec::new(),

@@ -1,4 +1,4 @@
-//! Simplifies a failing run by resetting as many settings ("knobs") as possible to their defaults.
+//! Simplifies a failing run by resetting as many settings ("knobs") as possible to the shipped ones.
 
 use super::Shrinker;
 use super::ddmin::ddmin;
@@ -25,7 +25,7 @@ impl Shrinker<'_> {
             |settings: &Settings| serde_json::to_value(settings).expect("settings are plain data");
         let defaults = as_json(&Settings {
             has_scripted_faults: true,
-            ..Settings::default()
+            ..Settings::shipped(self.best.knobs.tick)
         });
         let current = as_json(&self.best.knobs);
         let names = current.as_object().expect("settings have names").keys();

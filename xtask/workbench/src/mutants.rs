@@ -2,7 +2,7 @@
 //! `sim/mutants.txt`. Each is enabled in turn, and is "killed" if a test fails or a simulation run
 //! violates a rule (an invariant).
 
-use crate::process::{cargo, output, program, root, with_mutants};
+use crate::process::{cargo, output, program, root, shared_build};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use serde::Deserialize;
@@ -355,10 +355,15 @@ fn search_tests(name: &str, tested: &str) -> Result<Search> {
 /// the survivor.
 fn run_tests(package: &str) -> Result<String> {
     let mut command = cargo();
-    command.args(["test", "--quiet", "--package", package, "--tests"]);
+    command.args(["test", "--quiet", "--tests"]);
     command.env("ZAB_MUTANT", "all");
     // Tests that run side by side would mix their lines.
-    with_mutants(&mut command).args(["--", "mutant", "--nocapture", "--test-threads=1"]);
+    shared_build(&mut command, &[package]).args([
+        "--",
+        "mutant",
+        "--nocapture",
+        "--test-threads=1",
+    ]);
     let output = command.output().context("cannot start cargo")?;
     let printed = String::from_utf8_lossy(&output.stdout).into_owned();
     ensure!(

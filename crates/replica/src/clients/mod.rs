@@ -177,7 +177,7 @@ impl Clients {
             nonces: random.nonces,
             service: Service::Closed,
             delay_handshakes_until: None,
-            is_starting: settings.holds_first_clients,
+            is_starting: true,
             locals: LocalTable::new(config.tick, now),
             touches: Touches::new(),
             next_touch_report: now,

@@ -25,8 +25,7 @@ impl fmt::Debug for Password {
 #[derive(Clone)]
 pub(crate) struct Passwords {
     secrets: SessionSecrets,
-    /// `None` without [`Settings::random_passwords`].
-    generator: Option<PasswordGenerator>,
+    generator: PasswordGenerator,
     /// Only in replays, which have hashes in place of passwords.
     recorded: Option<RecordedHashes>,
 }
@@ -41,10 +40,9 @@ pub(crate) struct RecordedHashes {
 
 impl Passwords {
     pub(crate) fn new(settings: &Settings, started: WallTime) -> Passwords {
-        let generator = || PasswordGenerator::new(settings, started);
         Passwords {
             secrets: settings.session_secrets.clone(),
-            generator: settings.random_passwords.then(generator),
+            generator: PasswordGenerator::new(settings, started),
             recorded: None,
         }
     }
@@ -55,9 +53,9 @@ impl Passwords {
     }
 
     /// A password for a new session. Call it at most once for a connection, because a recording has
-    /// no more hashes than that.
+    /// no more hashes than that. `None` if the recording has none.
     pub(super) fn draw(&mut self) -> Option<Password> {
-        let bytes = self.generator.as_mut()?.draw();
+        let bytes = self.generator.draw();
         let hash = match &mut self.recorded {
             None => PasswordHash::of(&bytes),
             Some(recorded) => recorded.drawn.pop_front()?,

@@ -41,8 +41,7 @@ pub(crate) enum Relay {
     Fed { observers: Vec<ServerId> },
     /// To the observer master: ping the observers, as part of this round of the leader.
     Ping { round: u64 },
-    /// To the leader: an observer has answered. A master reports round 0 for each new observer,
-    /// because a leader of 0.1.12 would otherwise take the master's answer for the observer's.
+    /// To the leader: an observer has answered. A master reports round 0 for each new observer.
     Pong { observer: ServerId, round: u64 },
     /// To an observer: respond if this is still your route.
     Challenge { route: RouteId, challenge: u64 },

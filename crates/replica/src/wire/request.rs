@@ -54,8 +54,7 @@ impl ToLeader {
                 body: &request.body,
             })),
             ToLeader::Restore { tag, steps } => encode_own(tag, RESTORE, &steps),
-            // Without `true`, a leader of 0.1.12 would renew all these sessions.
-            ToLeader::Rejoin { tag, sessions } => encode_own(tag, REJOIN, &(sessions, true)),
+            ToLeader::Rejoin { tag, sessions } => encode_own(tag, REJOIN, &sessions),
             ToLeader::Renew { tag, renewal } => encode_own(tag, RENEW, &renewal),
             ToLeader::Revalidate {
                 tag,

@@ -31,7 +31,8 @@ pub(crate) struct Row {
     pub(crate) lag: Option<u64>,
     #[serde(with = "wire::optional")]
     pub(crate) status: Option<MemberStatus>,
-    /// Whether the server has stated, along with its status, that it knows random passwords.
+    /// True in every row with a status. A leader of 0.2.0 waits for that before it switches to
+    /// random passwords.
     pub(crate) knows_random_passwords: bool,
 }
 

@@ -1,4 +1,4 @@
-//! The bytes of every message between replicas, as release 0.1.12 writes them. A rolling upgrade
+//! The bytes of every message between replicas, as release 0.2.0 writes them. A rolling upgrade
 //! needs this release to write and to read the same bytes.
 
 use super::digest::{Message as Digest, Origin};
@@ -164,8 +164,17 @@ fn requests_of_servers() {
     );
     assert_request(
         rejoin(vec![(SESSION, 4_000)]),
+        "00 ac 02 00 00 00 d1 0f 00 04 01 0e c0 3e",
+    );
+    // 0.2.0 appends a byte to the body.
+    let released = read(
+        Direction::Up,
         "00 ac 02 00 00 00 d1 0f 00 05 01 0e c0 3e 01",
     );
+    let Some(Inbound::FromLearner(FromLearner::Request(released), _)) = released else {
+        panic!("it is no request");
+    };
+    assert_same(&released, &rejoin(vec![(SESSION, 4_000)]));
     assert_request(renew(true, None), "00 ac 02 00 00 00 d3 0f 00 02 01 00");
     assert_request(
         renew(false, Some(table())),
@@ -358,26 +367,14 @@ fn status() {
         loads: vec![ServerLoad::new(SERVER, Vec::new(), &[], 1, &|_| {})],
         has_random_passwords: true,
     };
-    let released = "7e 01 00 02 \
-               20 04 05 01 82 80 80 80 10 01 03 01 \
-               14 01 76 01 01 02 03 04 05 06 07 08 09 0a 0b 0c 01 0d 0e 01 0f \
-               05 05 06 00 00 00 \
-               01 04 04 00 00 00";
-    // Each row and the message have gained a last byte, which 0.1.12 skips.
-    let hex = |flag| {
-        format!(
-            "7e 01 00 02 \
-             21 04 05 01 82 80 80 80 10 01 03 01 \
-             14 01 76 01 01 02 03 04 05 06 07 08 09 0a 0b 0c 01 0d 0e 01 0f {flag} \
-             06 05 06 00 00 00 00 \
-             01 04 04 00 00 00 {flag}"
-        )
+    let hex = "7e 01 00 02 \
+               21 04 05 01 82 80 80 80 10 01 03 01 \
+               14 01 76 01 01 02 03 04 05 06 07 08 09 0a 0b 0c 01 0d 0e 01 0f 01 \
+               06 05 06 00 00 00 00 \
+               01 04 04 00 00 00 01";
+    assert_eq!(message.encode()[..], bytes(hex)[..]);
+    let Some(Inbound::Status(read)) = read(Direction::Through, hex) else {
+        panic!("it is no status");
     };
-    assert_eq!(message.encode()[..], bytes(&hex("01"))[..]);
-    for (sent, expected) in [(&*hex("01"), hex("01")), (released, hex("00"))] {
-        let Some(Inbound::Status(read)) = read(Direction::Through, sent) else {
-            panic!("it is no status");
-        };
-        assert_eq!(read.encode()[..], bytes(&expected)[..]);
-    }
+    assert_eq!(read.encode()[..], bytes(hex)[..]);
 }

@@ -41,12 +41,8 @@ const KILLERS: &[(&str, fn())] = &[
         passwords::a_hash_is_in_the_snapshot_that_a_server_loads_or_is_sent,
     ),
     (
-        "absent-member-counts-as-upgraded",
-        passwords::an_absent_member_delays_the_switch_and_does_not_undo_it,
-    ),
-    (
         "password-switch-not-logged",
-        passwords::an_absent_member_delays_the_switch_and_does_not_undo_it,
+        passwords::a_leader_logs_a_missing_switch_even_with_a_member_absent,
     ),
     (
         "unknown-session-counts-as-expired",
@@ -282,7 +278,6 @@ const KILLERS: &[(&str, fn())] = &[
     ),
 ];
 
-/// One test for all, because the active mutant is global.
 #[test]
 fn each_mutant_is_killed_by_its_test() {
     let mut survivors = Vec::new();

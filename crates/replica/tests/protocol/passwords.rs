@@ -31,19 +31,17 @@ fn assert_only_the_owner_resumes(ensemble: &mut Ensemble, index: usize, owner: &
     assert_eq!(resumed.expect("the session lives").password, owner.password);
 }
 
-fn restart(ensemble: &mut Ensemble, index: usize, is_earlier: bool) {
-    ensemble.stop_server(index);
-    ensemble.set_earlier_release(index, is_earlier);
-    ensemble.start_server(index);
-    ensemble.wait_until_all_serve();
-}
-
-/// Restarts all servers as an earlier release, and opens a session.
-fn downgrade(ensemble: &mut Ensemble) -> Client {
-    for index in 0..ensemble.len() {
-        restart(ensemble, index, true);
-    }
-    connect(ensemble, 0)
+/// Runs `part` under leaders that keep to derived passwords, as one of 0.2.0 does until it has seen
+/// every member. A mutant stands in for that, and is on only in its own thread.
+#[cfg(mutants)]
+pub(crate) fn before_the_switch<T: Send>(part: impl FnOnce() -> T + Send) -> T {
+    std::thread::scope(|scope| {
+        let thread = scope.spawn(|| {
+            zk_types::activate_mutant("password-follows-from-the-id");
+            part()
+        });
+        thread.join().expect("this part of the test passes")
+    })
 }
 
 /// Writes until the log's start is in snapshots.
@@ -99,33 +97,36 @@ pub(crate) fn a_hash_is_in_the_snapshot_that_a_server_loads_or_is_sent() {
     }
 }
 
+#[cfg(mutants)]
 #[test]
-fn passwords_are_derived_until_the_last_member_is_upgraded() {
+fn learners_obey_a_leader_that_has_not_switched() {
     for (local, has_masters) in [
         (LocalSessions::Never, false),
         (LocalSessions::Never, true),
         (LocalSessions::UntilEphemeral, true),
     ] {
-        let mut ensemble = Ensemble::build(3, 1, NO_SNAPSHOTS, 1, |config| {
-            config.sessions.local = local;
-            config.session_timeout_max = Duration::from_secs(40);
-        });
-        if has_masters {
-            ensemble.use_observer_masters();
-        }
-        downgrade(&mut ensemble);
-        let mut older = Vec::new();
-        for upgraded in 0..4 {
-            for index in 0..4 {
+        let (mut ensemble, older) = before_the_switch(|| {
+            let mut ensemble = Ensemble::build(3, 1, NO_SNAPSHOTS, 1, |config| {
+                config.sessions.local = local;
+                config.session_timeout_max = Duration::from_secs(40);
+            });
+            if has_masters {
+                ensemble.use_observer_masters();
+            }
+            let older = [0, 1, 2, 3].map(|index| {
                 let mut client = connect(&mut ensemble, index);
-                assert!(!is_random(&client), "{upgraded} are upgraded");
-                let path = format!("/{upgraded}-{index}");
+                let path = format!("/{index}");
                 let lock = create(&path, b"", EPHEMERAL);
                 assert_eq!(ensemble.ask(index, &mut client, &lock)[0].err(), 0);
-                older.push(client);
-            }
-            restart(&mut ensemble, upgraded, false);
-        }
+                client
+            });
+            (ensemble, older)
+        });
+        assert!(!older.iter().any(is_random));
+        let leader = ensemble.leader();
+        ensemble.stop_server(leader);
+        ensemble.start_server(leader);
+        ensemble.wait_until_all_serve();
         for index in 0..4 {
             assert!(is_random(&connect(&mut ensemble, index)));
             for client in &older {
@@ -133,29 +134,29 @@ fn passwords_are_derived_until_the_last_member_is_upgraded() {
                 assert_eq!(resumed.expect("it lives").password, client.password);
             }
         }
-        restart(&mut ensemble, 3, true);
-        assert!(!is_random(&connect(&mut ensemble, 0)));
     }
 }
 
+#[cfg(mutants)]
 #[test]
-pub(crate) fn an_absent_member_delays_the_switch_and_does_not_undo_it() {
-    for storage in [NO_SNAPSHOTS, SNAPSHOTS] {
-        let mut ensemble = Ensemble::start_with(3, storage, 1, |config| {
-            config.session_timeout_max = Duration::from_secs(40);
+pub(crate) fn a_leader_logs_a_missing_switch_even_with_a_member_absent() {
+    let mut ensemble = before_the_switch(|| {
+        let mut ensemble = Ensemble::start_with(3, NO_SNAPSHOTS, 1, |config| {
+            config.sessions.read_only = ReadOnlyMode::On;
         });
-        let older = downgrade(&mut ensemble);
-        (0..3).for_each(|index| ensemble.set_earlier_release(index, false));
-        restart_a_quorum(&mut ensemble);
         assert!(!is_random(&connect(&mut ensemble, 0)));
-
-        ensemble.start_server(2);
-        ensemble.wait_until_all_serve();
-        let resumed = ensemble.connect(0, older.session, &older.password);
-        take_snapshots(&mut ensemble, &mut resumed.expect("it lives"));
-        restart_a_quorum(&mut ensemble);
-        assert!(is_random(&connect(&mut ensemble, 0)));
-    }
+        ensemble
+    });
+    restart_a_quorum(&mut ensemble);
+    assert!(is_random(&connect(&mut ensemble, 0)));
+    // Without a leader, only the log tells a server what to issue.
+    (0..2).for_each(|index| ensemble.stop_server(index));
+    ensemble.start_server(0);
+    ensemble.advance(Duration::from_secs(10));
+    let (conn, answer) = ensemble.handshake(0, &read_only_connect(SessionId::NONE, &[0; 16]));
+    assert!(is_random(
+        &Client::from_response(conn, &answer).expect("a session")
+    ));
 }
 
 #[test]

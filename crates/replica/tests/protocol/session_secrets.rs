@@ -1,5 +1,6 @@
 //! Session passwords that an earlier release has derived from secrets.
 
+use crate::passwords::before_the_switch;
 use crate::support::*;
 use replica::{LocalSessions, ReadOnlyMode, SessionSecret, SessionSecrets, Settings};
 use std::time::Duration;
@@ -46,9 +47,9 @@ fn a_session_cannot_be_taken_over_with_its_id_alone() {
     for local in [LocalSessions::Never, LocalSessions::UntilEphemeral] {
         let mut settings = Settings::from(config());
         settings.config.sessions.local = local;
-        (settings.session_secrets, settings.random_passwords) = (secrets(&[1]), false);
+        settings.session_secrets = secrets(&[1]);
         let mut server = Standalone::start_on(MemoryDisk::default(), settings);
-        let owner = server.connect();
+        let owner = before_the_switch(|| server.connect());
         let guess = secrets(&[0]).issue(owner.session);
         assert!(server.connect_as(owner.session, &guess).is_none());
         assert!(!server.closed.contains(&owner.conn));
@@ -59,10 +60,8 @@ fn a_session_cannot_be_taken_over_with_its_id_alone() {
 #[test]
 fn a_session_survives_two_changes_of_the_secret() {
     let mut ensemble = Ensemble::start(3, NO_SNAPSHOTS, 1);
-    ensemble.set_earlier_release(0, true);
-    restart(&mut ensemble, 0, &[0]);
-    ensemble.set_earlier_release(0, false);
-    let mut client = handshake(&mut ensemble, 0, SessionId::NONE, &[0; 16]).expect("a session");
+    let opened = before_the_switch(|| handshake(&mut ensemble, 0, SessionId::NONE, &[0; 16]));
+    let mut client = opened.expect("a session");
     let session = client.session;
     for (old, new) in [(0, 1), (1, 2)] {
         for numbers in [&[old, new][..], &[new, old], &[new]] {
@@ -88,8 +87,10 @@ fn a_read_only_session_needs_its_password_too() {
     let mut ensemble = Ensemble::start_with(3, NO_SNAPSHOTS, 1, |config| {
         config.sessions.read_only = ReadOnlyMode::On;
     });
-    ensemble.set_earlier_release(0, true);
-    restart(&mut ensemble, 0, &[1]);
+    before_the_switch(|| {
+        connect(&mut ensemble, 0);
+        restart(&mut ensemble, 0, &[1]);
+    });
     ensemble.stop_server(1);
     ensemble.stop_server(2);
     ensemble.advance(Duration::from_secs(30));

@@ -56,7 +56,6 @@ struct Server {
     config: Config,
     peer_auth: PeerAuthRules,
     session_secrets: replica::SessionSecrets,
-    is_earlier_release: bool,
     principal: String,
     trusts_peer_certificates: bool,
     has_certificate: bool,
@@ -180,7 +179,6 @@ impl Ensemble {
             },
             peer_auth: PeerAuthRules::default(),
             session_secrets: replica::SessionSecrets::apache(),
-            is_earlier_release: false,
             principal: format!("zkquorum/host{index}@R"),
             trusts_peer_certificates: false,
             has_certificate: false,
@@ -337,7 +335,6 @@ impl Ensemble {
         settings.peer_auth = server.peer_auth.clone();
         settings.trusts_peer_certificates = server.trusts_peer_certificates;
         settings.session_secrets = server.session_secrets.clone();
-        settings.random_passwords = !server.is_earlier_release;
         if !server.members.is_empty() {
             settings.config.members.clear();
             settings.members = server.members.clone();

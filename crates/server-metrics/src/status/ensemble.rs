@@ -47,7 +47,7 @@ pub struct MemberView {
     pub zxid: Option<Zxid>,
     /// How many committed transactions it has not acknowledged.
     pub lag: Option<u64>,
-    /// Its last report. Servers of earlier releases send none.
+    /// Its last report, if one has arrived.
     #[serde(with = "wire::optional")]
     pub status: Option<MemberStatus>,
 }
@@ -149,7 +149,7 @@ pub struct Election {
     pub duration_ms: u64,
 }
 
-/// The whole answer to [`ENSEMBLE_QUERY`]. Earlier releases send and read only the view.
+/// The whole answer to [`ENSEMBLE_QUERY`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct EnsembleReport {
@@ -162,11 +162,10 @@ pub struct EnsembleReport {
     pub memory_shortage: Option<MemoryShortage>,
     /// How far back the server's log reaches, at least.
     pub undo_reach_seconds: Option<u64>,
-    /// Servers of earlier releases send none.
+    /// Whether the server serves, and if not, why.
     #[serde(with = "wire::optional")]
     pub availability: Option<Availability>,
     /// How many global sessions have a password that is derived from their ID, and not random.
-    /// Servers of earlier releases count none.
     pub derived_passwords: u64,
 }
 

@@ -6,6 +6,11 @@ use super::{ConnNumber, Dials, EndState, Micros, Network, Node, Port, Resolution
 use std::collections::BTreeMap;
 
 impl Network {
+    /// How many latency spikes there have been.
+    pub fn spikes(&self) -> u64 {
+        self.counters.late
+    }
+
     /// Stops all random faults.
     pub fn stop_faults(&mut self) {
         self.faults_stopped = true;

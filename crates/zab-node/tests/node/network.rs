@@ -2,7 +2,6 @@
 
 use crate::single::{Rounds, found_once, settings};
 use crate::versions::{Narrow, for_narrow};
-use quorum_proto::{Decoder, PeerFrame, PortKind};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -41,8 +40,6 @@ pub(crate) struct Network {
     pub(crate) hung: BTreeSet<u64>,
     /// These nodes' disks report that they have no free space, and hang at a snapshot.
     pub(crate) full: BTreeSet<u64>,
-    /// The handshakes of these nodes state the version of release 0.1.12.
-    pub(crate) of_0_1_12: BTreeSet<u64>,
     /// Those of each [`Output::Changed`].
     pub(crate) contexts: Vec<Context>,
     pub(crate) stops: Vec<(u64, UnknownCommand)>,
@@ -218,12 +215,7 @@ impl Network {
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "these tests need no others")]
-    fn carry_out(&mut self, me: u64, mut output: Output<()>) {
-        if let Output::Send { bytes, .. } = &mut output
-            && self.of_0_1_12.contains(&me)
-        {
-            state_version_10(bytes);
-        }
+    fn carry_out(&mut self, me: u64, output: Output<()>) {
         let mut answer = |id: RequestId, it| assert_eq!(self.answers.insert(id.0, it), None);
         if let (Output::Send { link, bytes }, Some(sent)) = (&output, &mut self.sent) {
             let end = self.wires.get(&(me, *link));
@@ -267,20 +259,6 @@ impl Network {
             Output::Members(members) => self.lists.push((me, members)),
             Output::Stop(error) => self.stops.push((me, error)),
             _ => {}
-        }
-    }
-}
-
-/// Changes the handshake at the start of `bytes`, if there is one.
-fn state_version_10(bytes: &mut Vec<u8>) {
-    for port in [PortKind::Election, PortKind::Quorum] {
-        let (mut decoder, mut rest) = (Decoder::new(port, 1 << 16), &bytes[..]);
-        if let Ok(Some(PeerFrame::Handshake(mut handshake))) = decoder.next_frame_in(&mut rest) {
-            handshake.version = 10;
-            let mut changed = Vec::new();
-            PeerFrame::Handshake(handshake).encode(&mut changed);
-            changed.extend(rest);
-            *bytes = changed;
         }
     }
 }

@@ -1,14 +1,10 @@
-//! What `Links` and `Store` do for a learner that needs a snapshot.
+//! What `Store` does for a learner that needs a snapshot.
 
-use auth::PeerAuthRules;
-use quorum_proto::{Decoder, PeerFrame, PortKind};
-use std::iter::from_fn;
 use wal::{Refused, Repair, SnapshotSink, WalConfig};
-use zab_core::io::{Input, Message, Output};
-use zab_core::{ChaCha8Rng, Ensemble, History, Membership, SeedableRng, Settings};
-use zab_node::links::{Effect, Links};
+use zab_core::io::Output;
+use zab_core::{Ensemble, History, Membership, Settings};
 use zab_node::store::{Loader, SnapshotPolicy, SnapshotSource, Store};
-use zab_node::{Disk, DiskOp, Instant, LinkId, MemoryDisk, PeerPort, ServerId, accepted_link};
+use zab_node::{Disk, DiskOp, Instant, MemoryDisk, ServerId};
 use zk_types::SnapshotMeta;
 
 const NOW: Instant = Instant::ZERO;
@@ -23,55 +19,6 @@ fn settings(me: u64) -> Settings {
         Ensemble::Members(members()),
         History::default(),
     )
-}
-
-fn links(me: u64) -> Links {
-    let auth = (PeerAuthRules::default(), ChaCha8Rng::seed_from_u64(me));
-    Links::new(&settings(me), me, &members(), auth, NOW)
-}
-
-#[test]
-fn a_learner_of_version_10_is_sent_no_voters() {
-    let (mut learner, mut decoder) = (links(1), Decoder::new(PortKind::Quorum, 1_024));
-    learner.dial_quorum(LinkId(1), ServerId(2));
-    while let Some(effect) = learner.poll_effect() {
-        if let Effect::Dial { link, .. } = effect {
-            learner.on_connected(NOW, link);
-            learner.flush();
-        } else if let Effect::Send { bytes, .. } = effect {
-            decoder.push(&bytes);
-        }
-    }
-    let Ok(Some(PeerFrame::Handshake(current))) = decoder.next_frame() else {
-        panic!("expected a handshake");
-    };
-    // The frame has a length, a kind and a checksum. Each empty field of the history takes a byte.
-    for (version, fields) in [(10, 3), (11, 5)] {
-        let mut handshake = current.clone();
-        handshake.version = version;
-        let (mut leader, mut bytes) = (links(2), Vec::new());
-        PeerFrame::Handshake(handshake).encode(&mut bytes);
-        leader.on_accepted(NOW, accepted_link(1), PeerPort::Quorum);
-        leader.on_bytes(NOW, accepted_link(1), &bytes);
-        // No other process answers the callback.
-        leader.on_timeout(leader.next_deadline().unwrap());
-        let accepted = from_fn(|| leader.poll_effect()).find_map(|effect| {
-            let Effect::Zab(Input::Accepted { link, .. }) = effect else {
-                return None;
-            };
-            Some(link)
-        });
-        let history = History::default();
-        leader.send(accepted.unwrap(), Message::History { history });
-        leader.flush();
-        let sent = from_fn(|| leader.poll_effect()).find_map(|effect| {
-            let Effect::Send { bytes, .. } = effect else {
-                return None;
-            };
-            Some(bytes.len())
-        });
-        assert_eq!(sent, Some(4 + 1 + 1 + fields + 4));
-    }
 }
 
 /// A state of 9 MiB. The field counts those that its snapshot still lacks.

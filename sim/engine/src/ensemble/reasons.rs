@@ -57,7 +57,11 @@ impl Ensemble {
             Some(seen) if checks.failed > failed_max => {
                 Err(Rule::TrueReason.violated_by(server, &seen))
             }
-            Some(_) | None => Ok(()),
+            Some(_) => {
+                Rule::TrueReason.excused("because this reason may still rest on old messages");
+                Ok(())
+            }
+            None => Ok(()),
         }
     }
 
@@ -139,7 +143,13 @@ impl Ensemble {
                 (is_healed && has_redialled && is_listed, "it is a member")
             }
             Need::Memory { used, limit } if used <= limit => (true, "its numbers deny that"),
-            Need::Memory { .. } => (is_healed && self.data_fits(server), "the data fits"),
+            Need::Memory { .. } => {
+                if self.deployment.lost_name.is_some() {
+                    Rule::TrueReason
+                        .excused("because this server cannot ask one peer for the size");
+                }
+                (is_healed && self.data_fits(server), "the data fits")
+            }
             Need::Space => {
                 let mut files = self.hosts[server].disk.durable_files();
                 let has_copy = files.any(|(file, _)| file.name.starts_with("replaced-"));

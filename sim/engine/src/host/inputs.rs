@@ -260,6 +260,8 @@ impl Host {
         catch_panic(self.index, || replica.step(local, wall, input))?;
         cx.oracles
             .set_withdrawn(self.index, replica.has_withdrawn());
+        cx.oracles
+            .set_calling_back(self.index, replica.links().has_callback());
         self.apply_outputs(cx)
     }
 }

@@ -57,7 +57,9 @@ impl Injector {
     pub(crate) fn restart(server: usize, cx: &mut Handle<'_>) {
         let mut crash = Crash::lost().back_after(cx.env.settings.tick);
         crash.kind = CrashKind::Process;
-        processes::apply(&Fault::Crash { server, crash }, cx);
+        let stop = Fault::Crash { server, crash };
+        cx.ensemble.oracles.on_fault(&stop, cx.env.queue.now());
+        processes::apply(&stop, cx);
     }
 
     /// Does nothing if the fault has no target now, or exceeds the fault budget.
@@ -73,10 +75,9 @@ impl Injector {
             return Ok(Err(why));
         }
         record(&fault, kind, cx.env);
-        cx.ensemble
-            .oracles
-            .load
-            .on_fault(&fault, cx.env.queue.now());
+        let (oracles, now) = (&mut cx.ensemble.oracles, cx.env.queue.now());
+        oracles.load.on_fault(&fault, now);
+        oracles.on_fault(&fault, now);
         let conn = fault.conn().and_then(|name| cx.env.net.open_by_name(name));
         let heal_after = match fault.family() {
             Family::Processes => processes::apply(&fault, cx),

@@ -89,7 +89,7 @@ impl MisbehavingClients {
             clients: BTreeMap::new(),
             storms: 0,
             has_filled_memory: false,
-            guesses: settings.random_passwords && settings.migration.is_none(),
+            guesses: settings.migration.is_none(),
             moves: Vec::new(),
         }
     }

@@ -15,7 +15,7 @@ impl World {
     /// Returns whether no server is left out, or about to be.
     pub(super) fn add_waiting_servers(&mut self) -> Result<bool, Violation> {
         let (settings, hosts) = (&self.env.settings, &self.ensemble.hosts);
-        let leaves_out = settings.feeds_only_members && settings.peer_auth == PeerAuth::Off;
+        let leaves_out = settings.peer_auth == PeerAuth::Off;
         let Some(leader) = self.ensemble.leader().filter(|_| leaves_out) else {
             return Ok(true);
         };

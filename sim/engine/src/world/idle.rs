@@ -47,28 +47,20 @@ pub(super) fn check(
         ensemble.oracles.check_idle_server(server, host)?;
         host.check_member_file()?;
     }
-    let all_share = (0..settings.servers).all(|server| settings.shares_status(server));
     // Other servers' statistics take seconds to arrive, so only runs that simulate `top` wait for
     // them.
-    check_complete_views(&ensemble.hosts, all_share, settings.has_console)?;
+    check_complete_views(&ensemble.hosts, settings.has_console)?;
     check_data_limit(ensemble, settings)
 }
 
-/// The leader applies the largest limit that a quorum of the voters has. It takes a voter that
-/// reports none to have its own.
+/// The leader applies the largest limit that a quorum of the voters has.
 fn check_data_limit(ensemble: &Ensemble, settings: &Settings) -> Result<(), Violation> {
-    let has_limit =
-        |leader: &usize| settings.shares_status(*leader) && settings.data_limit(*leader).is_some();
+    let has_limit = |leader: &usize| settings.data_limit(*leader).is_some();
     let Some(leader) = ensemble.leader().filter(has_limit) else {
         return Ok(());
     };
     let replica = ensemble.hosts[leader].replica().expect("a leader runs");
     let limit_of = |server: usize| {
-        let server = if settings.shares_status(server) {
-            server
-        } else {
-            leader
-        };
         let raised = ensemble.hosts[server].raised_memory_limit;
         raised.map_or(settings.data_limit(server), |limit| {
             usize::try_from(limit / 2).ok()

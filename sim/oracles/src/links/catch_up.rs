@@ -89,7 +89,12 @@ impl Links {
             .filter(|it| it.stage == Stage::AwaitsPlan && it.is_open())
         {
             let common = last_committed_of(&link.epoch_ends, ledger).min(zab.committed);
-            let may_wait = common < zab.window_start || outgrown & bit(link.peer) != 0;
+            let may_wait = common < zab.window_start;
+            if !may_wait && outgrown & bit(link.peer) != 0 {
+                Rule::PromptJoin
+                    .excused("because the learner skips states that do not fit its memory");
+                continue;
+            }
             self.require(Rule::PromptJoin, may_wait, || {
                 format!(
                     "owes {} its records after {}",

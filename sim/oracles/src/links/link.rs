@@ -71,11 +71,6 @@ pub(super) struct Link {
     pub(super) has_promised: bool,
     /// Whether the learner had a vote when it was sent its first record.
     pub(super) began_as_voter: bool,
-    /// Whether FOLLOWERINFO may have had to wait for a callback. The learner's silence then begins
-    /// with the reply.
-    pub(super) may_be_held: bool,
-    /// When the server began to treat the peer as its learner, after any callback.
-    pub(super) admitted_at: Option<Micros>,
     /// The last record that the learner has, or was sent.
     pub(super) sent: u64,
     pub(super) acked: u64,
@@ -189,12 +184,7 @@ impl Link {
                 // A second one acknowledges the writes of a readmission.
                 self.acked_at = now;
             }
-            PeerMessage::LeaderInfo { .. } => {
-                self.has_epoch = true;
-                if self.may_be_held {
-                    self.read_at = now;
-                }
-            }
+            PeerMessage::LeaderInfo { .. } => self.has_epoch = true,
             PeerMessage::AckEpoch {
                 ref segments,
                 counted,

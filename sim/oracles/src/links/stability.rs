@@ -86,10 +86,9 @@ impl Links {
         let in_force = quorums.rule(quorums.known(self.server).current);
         let is_isolated = self.limits.failover_timeout.is_some_and(|timeout| {
             let active = self.with_learners(|link| {
-                // A peer becomes a learner with FOLLOWERINFO, once any callback has ended.
+                // A peer becomes a learner with FOLLOWERINFO.
                 is_linked(link)
                     && link.has_sent_follower_info()
-                    && (link.has_epoch || !link.may_be_held || !self.may_hold(link.peer))
                     && self.now - link.message_at < timeout * 3 / 2
             });
             // One heartbeat is not enough: a quorum must have been silent at the previous one too.
@@ -115,7 +114,13 @@ impl Links {
             || !in_force.has_weight(self.server)
             || zab.last.counter() >= self.limits.counter_max
             || self.has_slow_disk();
-        if !has_cause && self.is_excused_by_impostor(Rule::JustifiedStepDown) {
+        let (rule, span) = (
+            Rule::JustifiedStepDown,
+            2 * self.limits.failover_timeout.unwrap_or(0),
+        );
+        if !has_cause
+            && (self.is_excused_by_impostor(rule) || self.is_excused_by_callback(rule, span))
+        {
             return Ok(());
         }
         self.require(Rule::JustifiedStepDown, has_cause, || {

@@ -40,6 +40,9 @@ impl Links {
         }
         if self.began_as_member && zab.standing == Standing::Member {
             self.check_first_contact()?;
+        } else if matches!(self.role, Role::FollowingPrepare { .. }) {
+            Rule::SilentLeader
+                .excused("because a server without a vote waits longer for its leader");
         }
         let mut init = self.limits.init_timeout;
         if self.has_failed_term {
@@ -126,6 +129,11 @@ impl Links {
             return Ok(());
         }
         let limit = self.silence_limit(link) + self.ping_interval();
+        if self.now - link.read_at > limit
+            && self.is_excused_by_callback(Rule::SilentLearner, limit)
+        {
+            return Ok(());
+        }
         self.check_wait(Rule::SilentLearner, link.read_at, limit, || {
             format!("a message from {}", link.name())
         })?;

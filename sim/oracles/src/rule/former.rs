@@ -46,3 +46,6 @@ pub(super) const FORMER_TITLES: &[(&str, Rule)] = &[
     ("L1 recovery", Rule::CacheContents),
     ("L1 recovery", Rule::CounterValue),
 ];
+
+/// The rules that timed single steps of an election. [`Rule::FailoverTime`] judges their outcome.
+pub(super) const ELECTION_STEPS: [&str; 3] = ["L40", "L41", "L42"];

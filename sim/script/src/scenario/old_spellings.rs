@@ -18,14 +18,21 @@ const RENAMED_KNOBS: Renames = &[
     ("minority", "read_only"),
     ("peer_proofs", "peer_auth"),
     ("safety", "faults_end"),
-    ("sharing", "status_sharing"),
     ("think", "think_time"),
     ("together", "grouped_faults_percent"),
 ];
 
-/// Knobs that are ignored: they imitated peers that can no longer connect, or only steered the
-/// draws of a seed.
-const REMOVED_KNOBS: &[&str] = &["earlier_handshakes", "faults_least", "ops_least"];
+/// Knobs that are ignored: they imitated earlier releases, or only steered the draws of a seed.
+const REMOVED_KNOBS: &[&str] = &[
+    "earlier_handshakes",
+    "faults_least",
+    "feeds_only_members",
+    "holds_first_clients",
+    "ops_least",
+    "random_passwords",
+    "sharing",
+    "status_sharing",
+];
 
 /// Fields of knobs that are ignored, for the same reasons.
 pub(super) const REMOVED_FIELDS: &[&str] = &["phrases_only"];

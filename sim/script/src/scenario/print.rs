@@ -1,6 +1,6 @@
 //! Prints a scenario in the syntax of scenario files (`docs/scenarios.md`).
 
-use super::{Expect, Scenario, What, requests};
+use super::{Expect, Mechanisms, Scenario, What, requests};
 use crate::names::client_name;
 use crate::script::Line;
 use crate::settings::Settings;
@@ -81,7 +81,9 @@ impl Scenario {
         let knobs = &script.knobs;
         let (servers, clients) = (knobs.servers, knobs.clients);
         lines.push(format!("ensemble {servers} servers {clients} clients"));
-        lines.extend(self.mechanisms.statement().map(str::to_owned));
+        if self.mechanisms == Mechanisms::Bare {
+            lines.push("bare mechanisms".to_owned());
+        }
         let defaults = Settings {
             servers,
             clients,

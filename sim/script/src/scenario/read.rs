@@ -41,26 +41,11 @@ impl Scenario {
         let scenario = Scenario::read_over(Settings::default(), text)?;
         match scenario.mechanisms {
             Mechanisms::Bare => Ok(scenario),
-            Mechanisms::AsRecorded if scenario.has_seed => Ok(scenario),
-            Mechanisms::Shipped | Mechanisms::AsRecorded => scenario.read_again_as_shipped(text),
+            // A second pass, so that the times follow the tick, wherever its line is.
+            Mechanisms::Shipped => {
+                Scenario::read_over(Settings::shipped(scenario.script.knobs.tick), text)
+            }
         }
-    }
-
-    /// Reads a scenario with the shipped mechanisms, whatever it says about them.
-    ///
-    /// # Errors
-    /// The first invalid line.
-    pub fn read_as_shipped(text: &str) -> Result<Scenario, ReadError> {
-        Scenario::read_over(Settings::default(), text)?.read_again_as_shipped(text)
-    }
-
-    /// Two passes, so that the times follow the tick and each knob wins, wherever its line is.
-    fn read_again_as_shipped(&self, text: &str) -> Result<Scenario, ReadError> {
-        let shipped = Settings::shipped(self.script.knobs.tick);
-        Ok(Scenario {
-            mechanisms: Mechanisms::Shipped,
-            ..Scenario::read_over(shipped, text)?
-        })
     }
 
     fn read_over(knobs: Settings, text: &str) -> Result<Scenario, ReadError> {
@@ -73,7 +58,6 @@ impl Scenario {
             noise: NoiseRules::silent(),
         });
         scenario.script.knobs.has_scripted_faults = true;
-        scenario.mechanisms = Mechanisms::AsRecorded;
         scenario.has_seed = (text.lines()).any(|it| first_word(without_comment(it)).0 == "seed");
         // A later line may make room again, so only the final number counts.
         let mut too_many_since = None;

@@ -1,6 +1,5 @@
-//! The default settings: three servers, no faults, no jitter. Scenario files override them, so
-//! no value may change, and a new mechanism is off here and on in `shipped.rs`. Times are in
-//! microseconds.
+//! The baseline of the settings: three servers, no faults, no jitter, and none of the mechanisms
+//! that an operator can turn off. `shipped.rs` turns those on. Times are in microseconds.
 
 use crate::policy::Policy;
 use crate::settings::patterns::Patterns;
@@ -31,7 +30,7 @@ impl Default for Settings {
             init_limit: 10,
             sync_limit: 5,
             failover_timeout: None,
-            applies_ahead: false,
+            applies_ahead: true,
             segment_bytes: 65_536,
             snapshot_txns: 10_000,
             snapshot_nodes_per_txn: 0,
@@ -51,10 +50,6 @@ impl Default for Settings {
             locality: Locality::Global,
             read_only: ReadOnly::Off,
             holding: super::Rollout::Nowhere,
-            holds_first_clients: false,
-            random_passwords: false,
-            feeds_only_members: false,
-            status_sharing: 0,
             has_console: false,
             has_monitor: false,
             linearizable_reads: false,

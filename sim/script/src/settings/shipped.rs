@@ -1,4 +1,4 @@
-//! The settings that a scenario starts from if it has the shipped mechanisms. A test in
+//! The settings that a scenario and the shrinker start from. A test in
 //! `sim-engine` compares them with the library's defaults.
 
 use super::{Rollout, Settings, Throttles};
@@ -14,17 +14,12 @@ const FAILOVER_TIMEOUT_MIN: Micros = 1_000;
 impl Settings {
     /// The baseline, and every mechanism that a server has by default, with times in proportion to
     /// `tick`.
-    pub(crate) fn shipped(tick: Micros) -> Settings {
+    pub fn shipped(tick: Micros) -> Settings {
         Settings {
             tick,
             session_timeout: (tick.saturating_mul(2), tick.saturating_mul(20)),
             failover_timeout: Some((tick / 2).max(FAILOVER_TIMEOUT_MIN)),
-            applies_ahead: true,
             holding: Rollout::Everywhere,
-            holds_first_clients: true,
-            random_passwords: true,
-            feeds_only_members: true,
-            status_sharing: u16::MAX,
             digests: Rollout::Everywhere,
             scrub_interval: Some(tick.saturating_mul(SCRUB_TICKS)),
             undo_window: Some(tick.saturating_mul(UNDO_TICKS)),

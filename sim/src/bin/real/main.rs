@@ -14,7 +14,7 @@ use self::runner::Runner;
 use clap::Parser;
 use serde_json::json;
 use sim::real::{Evidence, Finding, Plan, Target, check};
-use sim::{Mechanisms, Options, Profile, Scenario, Verdict};
+use sim::{Options, Profile, Scenario, Verdict};
 use sim_script::scenario::escape_controls;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -76,7 +76,7 @@ fn main() -> ExitCode {
         }
     };
     let name = arguments.file().display();
-    for warning in scenario.iter().flat_map(warnings) {
+    if let Some(warning) = scenario.as_ref().and_then(warning) {
         eprintln!("warning: {name}: {warning}");
     }
     match run(&arguments, scenario.as_ref()) {
@@ -106,15 +106,10 @@ fn scenario(arguments: &Arguments) -> Result<Option<Scenario>, String> {
 }
 
 /// What real servers leave out of the scenario.
-fn warnings(scenario: &Scenario) -> impl Iterator<Item = &'static str> {
-    let skipped = (!scenario.expected_lines.is_empty()).then_some(
+fn warning(scenario: &Scenario) -> Option<&'static str> {
+    (!scenario.expected_lines.is_empty()).then_some(
         "expected lines are not checked on real servers, only stated replies and the rules",
-    );
-    let recorded = (scenario.mechanisms == Mechanisms::AsRecorded).then_some(
-        "the simulator runs this file without the shipped mechanisms, because it has a `seed` \
-         line, but real servers always have them",
-    );
-    skipped.into_iter().chain(recorded)
+    )
 }
 
 fn run(arguments: &Arguments, scenario: Option<&Scenario>) -> Result<Verdict, String> {

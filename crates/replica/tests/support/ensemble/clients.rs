@@ -18,11 +18,6 @@ impl Ensemble {
         self.servers[index].session_secrets = secrets;
     }
 
-    /// Whether a server knows no random passwords, from its next start on.
-    pub(crate) fn set_earlier_release(&mut self, index: usize, is_earlier: bool) {
-        self.servers[index].is_earlier_release = is_earlier;
-    }
-
     fn connect_and_send(&mut self, index: usize, bytes: &[u8]) -> ConnId {
         self.next_conn += 1;
         let conn = ConnId(self.next_conn);

@@ -45,23 +45,6 @@ fn data_of_0_1_12_believes_its_list_once() {
 }
 
 #[test]
-fn a_follower_remembers_its_own_list_if_its_leader_states_no_voters() {
-    let settings = Settings {
-        history: Some(of_0_1_12()),
-        ..config(2, 3)
-    };
-    let mut machine = Machine::new(
-        settings,
-        recovered(&[z(1, 0)], promise(1, Standing::Member)),
-    );
-    let link = machine.connect_to_leader();
-    machine.recv(link, Message::LeaderInfo { epoch: Epoch(2) });
-    let history = of_0_1_12();
-    machine.recv(link, Message::History { history });
-    assert_eq!(*machine.zab.history(), of_three_voters());
-}
-
-#[test]
 fn refound_forgets_the_voters_and_the_replaced_disks() {
     let mut history = of_three_voters();
     let (server, witness) = (ServerId(2), z(1, 1));

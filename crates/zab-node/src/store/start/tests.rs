@@ -129,3 +129,15 @@ fn only_a_former_sole_voter_is_fresh_again_for_a_longer_list() {
         (start == Start::Growing) == (grows && has_vote(start))
     });
 }
+
+#[cfg(mutants)]
+#[test]
+fn the_mutant_that_waits_for_unknown_peers_is_killed() {
+    extern crate std;
+    zk_types::activate_mutant("waits-for-unknown-peers");
+    let outcome =
+        std::panic::catch_unwind(files_are_given_up_only_if_another_voter_can_replace_them);
+    zk_types::activate_mutant("");
+    assert!(outcome.is_err());
+    std::println!("waits-for-unknown-peers: killed");
+}

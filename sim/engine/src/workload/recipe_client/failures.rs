@@ -64,13 +64,16 @@ impl Machine {
 impl RecipeClient {
     /// `machine` is over.
     pub(super) fn check_failure(&mut self, machine: &Machine) {
-        Rule::JustifiedFailure.checked();
-        if let Some(error) = machine.failure()
-            && is_routine(error)
-            && !self.has_had_fatal_error
-            && !(self.has_abandoned_put && matches!(machine, Machine::Producer(..)))
-        {
-            self.outcomes.push(Outcome::FailedNeedlessly(error));
+        let rule = Rule::JustifiedFailure;
+        match machine.failure().filter(|error| is_routine(*error)) {
+            None => rule.checked(),
+            Some(_) if self.has_had_fatal_error => {
+                rule.excused("because this session has had another error");
+            }
+            Some(_) if self.has_abandoned_put && matches!(machine, Machine::Producer(..)) => {
+                rule.excused("because this session has abandoned a put");
+            }
+            Some(error) => self.outcomes.push(Outcome::FailedNeedlessly(error)),
         }
     }
 }

@@ -35,7 +35,6 @@ impl Settings {
         self.read_only = ReadOnly::Off;
         self.holding = Rollout::Everywhere;
         self.digests = Rollout::Everywhere;
-        self.status_sharing = u16::MAX;
         self.scrub_interval = None;
         self.requests_max = 0;
         self.connects_max = 0;

@@ -47,6 +47,14 @@ const MECHANISMS: &[Mechanism] = &[
         patterns: &[],
     },
     Mechanism {
+        name: "one failover at a time",
+        defaults_percent: 60,
+        faults: &[IsolateLeader, LeaderPause, ProcessCrash, PowerLoss],
+        applies: |it| it.voters() >= 3 && it.adversary.is_none() && it.probes.is_none() && it.net.late < 2_000,
+        adjust: leave_time_to_recover,
+        patterns: &[],
+    },
+    Mechanism {
         name: "elections",
         defaults_percent: 60,
         faults: &[CrashAtEffect, CrashStorm, PowerLossOfAll, IsolateLeader, Swizzle, Partition, Ring, StallAndReset, Clog],
@@ -474,6 +482,13 @@ fn leave_no_room_to_swell(settings: &mut Settings) {
     settings.memory_limits = vec![64_000; settings.servers];
     settings.memory_limits[work.read as usize % settings.servers] = 16_000;
     settings.faults_end = settings.faults_end.max(18 * settings.tick);
+}
+
+/// The time of a failover is judged only if no other fault is near.
+fn leave_time_to_recover(settings: &mut Settings) {
+    settings.faults_end *= 4;
+    settings.think_time *= 4;
+    (settings.fault_interval, settings.grouped_faults_percent) = (settings.faults_end / 2, 0);
 }
 
 /// The run gets longer, so that sessions can expire in it.

@@ -33,9 +33,6 @@ pub(super) fn settings(seed: u64, has_defaults: bool) -> Settings {
         failover_timeout: rng.percent(50).then_some(SECOND),
         applies_ahead: rng.percent(50),
         holding: rollout,
-        holds_first_clients: true,
-        random_passwords: true,
-        feeds_only_members: true,
         digests: rollout,
         segment_bytes: 8 << 10,
         ..Settings::default()

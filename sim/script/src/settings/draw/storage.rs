@@ -18,7 +18,8 @@ pub(super) fn volume(seed: u64) -> Volume {
     }
 }
 
-/// Whether servers apply committed records before syncing them locally. Earlier releases did not.
+/// Whether servers apply committed records before syncing them locally. A program that embeds
+/// a server can turn that off.
 pub(super) fn applies_ahead(seed: u64) -> bool {
     Substream::AppliesAhead.rng(seed).percent(90)
 }

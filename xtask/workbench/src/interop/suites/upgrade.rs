@@ -1,8 +1,8 @@
 //! Upgrades three servers from each release to this build, while clients write.
 //!
 //! From the latest release, the upgrade is rolling: each version leads the other at some point, and
-//! readmits a server of the other whose disk was replaced. That runs with and without a file of
-//! session secrets. From an older release, all servers stop.
+//! readmits a server of the other whose disk was replaced.
+//! From an older release, all servers stop.
 
 use super::super::Against;
 use super::super::report::Report;
@@ -19,10 +19,10 @@ use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
-const LATEST_RELEASE: &str = "2780dfb";
-const OLDER_RELEASES: [&str; 12] = [
+const LATEST_RELEASE: &str = "87a0b231";
+const OLDER_RELEASES: [&str; 13] = [
     "04d516c", "7a031db", "9446534", "a51200a", "7f4588a", "e091ef6", "c1974b0", "d49519f",
-    "34c287c", "f300317", "369d217", "f7dfbba",
+    "34c287c", "f300317", "369d217", "f7dfbba", "2780dfb",
 ];
 
 const SERVERS: usize = 3;
@@ -43,12 +43,14 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
     }
     if let Some(path) = std::env::var_os("RELEASED") {
         let released = std::path::absolute(path)?;
-        return roll_from(released, "RELEASED", report);
+        return upgrade_from(released, "RELEASED", Rollout::one_at_a_time, report);
     }
     for commit in OLDER_RELEASES.into_iter().chain([LATEST_RELEASE]) {
         match build_release(commit)? {
-            Some(released) if commit == LATEST_RELEASE => roll_from(released, commit, report)?,
-            Some(released) => upgrade_from(released, commit, Rollout::all_at_once, "", report)?,
+            Some(released) if commit == LATEST_RELEASE => {
+                upgrade_from(released, commit, Rollout::one_at_a_time, report)?;
+            }
+            Some(released) => upgrade_from(released, commit, Rollout::all_at_once, report)?,
             None => report.skipped(&format!(
                 "git does not have the commit {commit}: name its program in RELEASED"
             )),
@@ -57,30 +59,12 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
     Ok(())
 }
 
-fn roll_from(released: PathBuf, release: &str, report: &mut Report) -> Result<()> {
-    let plan = Rollout::one_at_a_time;
-    upgrade_from(released.clone(), release, plan, "", report)?;
-    let secrets = target().join("ensembles/upgrade-session-secrets");
-    fs::write(&secrets, "a secret for this test alone\n")?;
-    let line = format!("vivarium.sessionSecretsFile={}\n", secrets.display());
-    let name = format!("{release}-with-secrets");
-    upgrade_from(released, &name, plan, &line, report)
-}
-
-/// `lines` are added to each `zoo.cfg`.
-fn upgrade_from(
-    released: PathBuf,
-    release: &str,
-    plan: Plan,
-    lines: &str,
-    report: &mut Report,
-) -> Result<()> {
-    let lines = [CONFIG_LINES, lines].concat();
+fn upgrade_from(released: PathBuf, release: &str, plan: Plan, report: &mut Report) -> Result<()> {
     println!("        from {release}");
     let name = format!("upgrade-{release}");
     let parent = target().join("ensembles");
     let mut rollout = Rollout {
-        ensemble: Ensemble::prepare_binary(released, &parent, &name, SERVERS, &lines)?,
+        ensemble: Ensemble::prepare_binary(released, &parent, &name, SERVERS, CONFIG_LINES)?,
         new_program: binary()?,
         upgraded: BTreeSet::new(),
         steps: Vec::new(),
@@ -210,7 +194,7 @@ impl Rollout {
         self.elect(second)?;
         self.replace_disk(first)?;
         self.upgrade(second)?;
-        // The sessions of the old release resume after the switch to random passwords.
+        // The sessions of the old release resume at every new server.
         (0..SERVERS).try_for_each(|server| self.restart("restart", server, |_| Ok(())))
     }
 
