@@ -6,6 +6,7 @@ mod apache_leader;
 mod bytes;
 mod client_wire;
 mod config_files;
+mod corpus;
 #[path = "../../replica/tests/support/disk.rs"]
 #[allow(dead_code, reason = "some methods are only for the replica's tests")]
 mod disk;

@@ -5,7 +5,7 @@ use crate::seeds;
 /// A function that must accept arbitrary bytes.
 #[derive(Clone, Copy, Debug)]
 pub struct Target {
-    /// The name of the function, of the fuzzing binary, and of the corpus folder.
+    /// The name of the function, of the fuzzing binary, and of its files in `corpus`.
     pub name: &'static str,
     /// Runs the target with an input.
     pub run: fn(&[u8]),

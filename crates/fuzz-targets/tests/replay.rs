@@ -5,8 +5,6 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::test_runner::TestRunner;
-use std::fs;
-use std::path::Path;
 
 fn config(cases: u32) -> ProptestConfig {
     ProptestConfig {
@@ -19,21 +17,10 @@ fn config(cases: u32) -> ProptestConfig {
 #[test]
 fn kept_inputs_break_nothing() {
     for target in TARGETS {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
-            .join("corpus")
-            .join(target.name);
-        let mut corpus: Vec<_> = fs::read_dir(&folder)
-            .unwrap_or_else(|error| panic!("{}: {error}", folder.display()))
-            .map(|entry| entry.unwrap().path())
-            .collect();
-        corpus.sort();
+        let corpus = target.corpus().unwrap();
         assert!(!corpus.is_empty(), "{} has a corpus", target.name);
-        for path in corpus {
-            run(
-                target,
-                &fs::read(&path).unwrap(),
-                &path.display().to_string(),
-            );
+        for (name, input) in corpus {
+            run(target, &input, &name);
         }
     }
 }
