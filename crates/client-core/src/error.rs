@@ -65,6 +65,30 @@ pub enum RecipeError {
          for a client without ADMIN; set `ConnectSettings::recipe_acl` or the recipe's `acl`"
     )]
     MaskedAcl,
+    /// The ACL to inherit does not give this client a right that the recipe needs.
+    #[error(
+        "the ACL of the nearest existing ancestor does not let this client create, read, change and \
+         delete the recipe's znodes; grant it those rights there, or for znodes that do not exist \
+         yet, set `ConnectSettings::recipe_acl` or the recipe's `acl`"
+    )]
+    MissingRights,
+    /// The path is not in the cache's subtree, or is below its depth.
+    #[error("the path is outside the cache; give the whole path of a znode within its depth")]
+    OutsideCache,
+    /// The cache has not yet read its subtree.
+    #[error("the cache has not read its znodes yet; wait for `Cache::settled_changes`")]
+    CacheLoading,
+    /// Another participant of this round of a double barrier expects another number of clients.
+    #[error(
+        "this round of the barrier is for {stored} clients, but this client expects {given}; use \
+         the same number in all clients"
+    )]
+    BarrierSize {
+        /// The other participant's size.
+        stored: usize,
+        /// This client's size.
+        given: usize,
+    },
     /// The semaphore's directory stores another number of leases.
     #[error(
         "the semaphore's size is {stored}, but this client expects {given}; use the same size in \

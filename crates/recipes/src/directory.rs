@@ -4,6 +4,7 @@ use crate::machine::{NO_NODE, NODE_EXISTS, is_transient};
 use alloc::string::String;
 use alloc::vec::Vec;
 use client_core::{ClientError, ClientRequest, Create, CreateMode, CreateReply, Response};
+use core::iter::successors;
 use zk_types::Acl;
 
 /// The path of `name` in `directory`, which may be the root.
@@ -15,6 +16,14 @@ pub fn child(directory: &str, name: &str) -> String {
 /// The last component of a path.
 pub(crate) fn name_of(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or_default()
+}
+
+/// The path, and then the paths above it.
+pub(crate) fn lineage(path: &str) -> impl Iterator<Item = &str> {
+    successors(Some(path), |&path| {
+        let end = path.rfind('/').filter(|_| path != "/")?;
+        Some(&path[..end.max(1)])
+    })
 }
 
 /// A directory creation in progress. It starts at the full path and walks up only as far as needed,

@@ -33,15 +33,24 @@ impl Claim {
         }
     }
 
-    /// The markers of nodes that block the contender if their sequence number is lower.
+    /// The markers of nodes that block the contender if their sequence number is lower. Every kind
+    /// counts, or two programs that chose different kinds for one path would both win.
     fn blocking_markers(self) -> &'static [&'static str] {
+        const ALL: [&str; 6] = [
+            "-lock-",
+            "__lock__",
+            "-latch-",
+            "-__WRIT__",
+            "-__READ__",
+            "__rlock__",
+        ];
+        let exclusive = &ALL[..4];
         match self {
-            Claim::Lock | Claim::Latch => self.markers(),
-            Claim::Write => {
-                mutant!("writer-ignores-readers", return &["-__WRIT__", "__lock__"]);
-                &["-__WRIT__", "-__READ__", "__lock__", "__rlock__"]
+            Claim::Lock | Claim::Latch | Claim::Write => {
+                mutant!("writer-ignores-readers", return exclusive);
+                &ALL
             }
-            Claim::Read => &["-__WRIT__", "__lock__"],
+            Claim::Read => exclusive,
         }
     }
 
@@ -166,12 +175,18 @@ mod tests {
     }
 
     #[test]
-    fn readers_block_only_writers() {
-        let children = names(&["_c_a-__READ__0000000001", "b__rlock__0000000002"]);
-        let reader = predecessor(Claim::Read, &[], 3, &children);
-        assert_eq!(reader, None);
-        let writer = predecessor(Claim::Write, &[], 3, &children);
-        assert_eq!(writer, Some("b__rlock__0000000002"));
+    fn every_kind_blocks_every_other_except_that_readers_share() {
+        let claims = [Claim::Lock, Claim::Latch, Claim::Write, Claim::Read];
+        for holder in claims {
+            for marker in holder.markers() {
+                let children = [["a", marker, "0000000001"].concat()];
+                for claim in claims {
+                    let shares = (holder, claim) == (Claim::Read, Claim::Read);
+                    let blocker = predecessor(claim, &[], 3, &children);
+                    assert_eq!(blocker.is_none(), shares, "{claim:?} behind {marker}");
+                }
+            }
+        }
     }
 
     #[test]

@@ -472,11 +472,11 @@ fn a_lease_that_its_holder_may_not_watch_is_returned() {
 fn a_participant_that_fails_is_counted_no_longer() {
     let acl = Acl::open().to_vec();
     let mut participant = Participant::new("/job", 2, "me", Vec::new(), acl);
-    answer(&mut participant, children(&["_c_me", "_c_other"]));
+    answer(&mut participant, children(&["_c_me_of_2", "_c_other"]));
     let refusal = ClientError::Server(ErrorCode::NoAuth);
     answer(&mut participant, Err(refusal));
     let withdrawn = ClientRequest::Delete {
-        path: "/job/_c_me".to_owned(),
+        path: "/job/_c_me_of_2".to_owned(),
         version: None,
     };
     assert_eq!(answer(&mut participant, Ok(Response::Done)), withdrawn);
@@ -488,9 +488,9 @@ fn a_participant_that_fails_is_counted_no_longer() {
 fn a_double_barrier_leaves_the_data_of_its_node_alone() {
     let acl = Acl::open().to_vec();
     let mut participant = Participant::new("/job", 1, "me", Vec::new(), acl);
-    answer(&mut participant, children(&["_c_me"]));
+    answer(&mut participant, children(&["_c_me_of_1"]));
     answer(&mut participant, data(b"what to do"));
-    answer(&mut participant, children(&["_c_me"]));
+    answer(&mut participant, children(&["_c_me_of_1"]));
     let (_, request) = next_request(&mut participant);
     let ClientRequest::Multi(parts) = request else {
         panic!("{request:?}")

@@ -34,13 +34,13 @@ impl Error {
     }
 
     /// The server's error code, if the server rejected the request. It is also `NoAuth` if a recipe
-    /// lacks the permission to read the ACL that it would inherit.
+    /// may not read the ACL that it would inherit, or could not work with it.
     pub fn code(&self) -> Option<ErrorCode> {
         match self.cause {
             ClientError::Server(code) => Some(code),
-            ClientError::Recipe(RecipeError::UnreadableAcl | RecipeError::MaskedAcl) => {
-                Some(ErrorCode::NoAuth)
-            }
+            ClientError::Recipe(
+                RecipeError::UnreadableAcl | RecipeError::MaskedAcl | RecipeError::MissingRights,
+            ) => Some(ErrorCode::NoAuth),
             ClientError::UnknownCode(_)
             | ClientError::ConnectionLoss
             | ClientError::SessionExpired

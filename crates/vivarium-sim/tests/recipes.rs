@@ -44,6 +44,10 @@ fn own(perms: Perms) -> Acl {
     Acl { perms, scheme, id }
 }
 
+fn world(letters: &str) -> Acl {
+    Acl::world(Perms::from_letters(letters).unwrap())
+}
+
 async fn create(client: &Client, path: &str, acl: &[Acl]) {
     let created = client.create(path, b"", CreateMode::Persistent, acl);
     created.await.unwrap();
@@ -169,7 +173,7 @@ async fn use_every_recipe(client: &Client, root: &str) -> impl Sized + use<> {
 fn every_recipe_inherits_the_acl_of_a_closed_subtree_also_above_a_chroot() {
     begin(async |servers| {
         let client = ann(&servers).await;
-        let mut acl = [own(Perms::CREATE | Perms::READ | Perms::ADMIN)];
+        let acl = [own(Perms::CREATE | Perms::READ | Perms::ADMIN)];
         create(&client, "/app", &acl).await;
         let chroot = ann(&format!("{servers}/app/chroot")).await;
         let below = client.below(&ZnodePath::parse("/app/below").unwrap());
@@ -179,8 +183,8 @@ fn every_recipe_inherits_the_acl_of_a_closed_subtree_also_above_a_chroot() {
             use_every_recipe(&below, "").await,
         );
         client.sync("/").await.unwrap();
-        acl[0] = acl_of(&client, "/app").await.remove(0);
-        acl[0].perms = Perms::ALL;
+        let mut acl = vec![acl_of(&client, "/app").await.remove(0); 2];
+        acl[1].perms = Perms::from_letters("cdrw").unwrap();
         let paths = client.subtree("/app").await.unwrap();
         assert!(paths.len() > 75, "{paths:?}");
         for path in &paths[1..] {
@@ -191,18 +195,23 @@ fn every_recipe_inherits_the_acl_of_a_closed_subtree_also_above_a_chroot() {
 
 #[test]
 fn an_acl_that_cannot_be_copied_names_the_setting_and_creates_nothing() {
-    let others = [Perms::CREATE, Perms::CREATE | Perms::READ];
-    let errors = [RecipeError::UnreadableAcl, RecipeError::MaskedAcl];
-    for (others, expected) in others.into_iter().zip(errors) {
+    for (others, expected) in [
+        ("c", RecipeError::UnreadableAcl),
+        ("cr", RecipeError::MaskedAcl),
+        ("cra", RecipeError::MissingRights),
+    ] {
         begin(async move |servers| {
             let owner = ann(&servers).await;
-            create(&owner, "/app", &[own(Perms::ALL), Acl::world(others)]).await;
+            create(&owner, "/app", &[own(Perms::ALL), world(others)]).await;
             let client = connect(&servers);
             for error in [
                 Lock::new(&client, "/app/a").acquire().await.unwrap_err(),
                 Queue::new(&client, "/app/a").put(b"").await.unwrap_err(),
                 Queue::new(&client, "/app/a").take().await.unwrap_err(),
-                Barrier::new(&client, "/app/a").set_up().await.unwrap_err(),
+                Barrier::new(&client, "/app/a/b")
+                    .set_up()
+                    .await
+                    .unwrap_err(),
                 (Semaphore::new(&client, "/app/a", 1).acquire().await).unwrap_err(),
                 (DoubleBarrier::new(&client, "/app/a", 1).enter().await).unwrap_err(),
                 (Group::new(&client, "/app/a").join("m", b"").await).unwrap_err(),
@@ -235,18 +244,96 @@ fn an_acl_that_cannot_be_copied_names_the_setting_and_creates_nothing() {
 }
 
 #[test]
-fn a_queue_reads_the_acls_of_its_two_directories_once() {
+fn znodes_get_the_acl_that_their_ancestor_has_now() {
     begin(async |servers| {
         let client = ann(&servers).await;
-        create(&client, "/q", &Acl::open()).await;
-        create(&client, "/q/entries", &[own(Perms::ALL)]).await;
-        let queue = Queue::new(&client, "/q");
+        let queue = Queue::new(&client, "/app/q");
         queue.put(b"").await.unwrap();
-        (client.set_acl("/q", &[own(Perms::ALL)], None).await).unwrap();
-        let _item = queue.clone().take().await.unwrap();
-        let item = acl_of(&client, "/q/entries/entry-100-0000000000").await;
-        assert_eq!(item, acl_of(&client, "/q/entries").await);
-        assert_eq!(acl_of(&client, "/q/taken").await, Acl::open());
+        let _member = Group::new(&client, "/app/g").join("m", b"").await.unwrap();
+        for path in client.subtree("/app").await.unwrap() {
+            let closed = [own(Perms::ALL)];
+            client.set_acl(&path, &closed, None).await.unwrap();
+        }
+        queue.put(b"secret").await.unwrap();
+        client.delete("/app/g/m__party__", None).await.unwrap();
+        sleep(SECOND).await;
+        for path in ["/app/q/entries/entry-100-0000000001", "/app/g/m__party__"] {
+            assert_eq!(acl_of(&client, path).await, acl_of(&client, "/app").await);
+        }
+    });
+}
+
+#[test]
+fn an_acl_that_serves_the_caller_is_inherited_unchanged() {
+    begin(async |servers| {
+        let (owner, stranger) = (ann(&servers).await, connect(&servers));
+        create(&owner, "/shared", &[own(Perms::ALL), world("cr")]).await;
+        Counter::new(&owner, "/shared/n").add(1).await.unwrap();
+        let shared = acl_of(&owner, "/shared").await;
+        assert_eq!(acl_of(&owner, "/shared/n").await, shared);
+
+        // A lock needs no WRITE, but a counter does.
+        create(&stranger, "/locks", &[world("cdr")]).await;
+        for _ in 0..2 {
+            let guard = Lock::new(&stranger, "/locks/a").acquire().await.unwrap();
+            guard.release().await;
+        }
+        assert!(Counter::new(&stranger, "/locks/n").add(1).await.is_err());
+        let paths = stranger.subtree("/locks").await.unwrap();
+        assert_eq!(paths, ["/locks", "/locks/a"]);
+
+        // A producer need not be able to delete items.
+        create(&stranger, "/q", &Acl::open()).await;
+        create(&stranger, "/q/entries", &[world("cr")]).await;
+        Queue::new(&stranger, "/q").put(b"").await.unwrap();
+    });
+}
+
+#[test]
+fn a_lock_that_could_not_be_released_is_not_taken() {
+    begin(async |servers| {
+        let client = ann(&servers).await;
+        create(&client, "/lock", &[world("cr")]).await;
+        let error = Lock::new(&client, "/lock").acquire().await.unwrap_err();
+        assert_eq!(error.cause, ClientError::Recipe(RecipeError::MissingRights));
+        assert_eq!(client.subtree("/lock").await.unwrap(), ["/lock"]);
+    });
+}
+
+#[test]
+fn what_a_client_may_not_read_is_an_error_and_the_rest_of_a_cache_works() {
+    begin(async |servers| {
+        let (owner, stranger) = (ann(&servers).await, connect(&servers));
+        owner.ensure_path("/t/open", &Acl::open()).await.unwrap();
+        create(&owner, "/t/closed", &[own(Perms::ALL)]).await;
+        stranger.sync("/").await.unwrap();
+        let cache = CachedTree::open(&stranger, "/t").await.unwrap();
+        assert!(cache.get("/t/open").unwrap().is_some());
+        assert_eq!(cache.nodes().unwrap().len(), 2);
+        assert_eq!(cache.unreadable(), ["/t/closed"]);
+        for error in [
+            cache.get("/t/closed").unwrap_err(),
+            Group::new(&stranger, "/t").members().await.unwrap_err(),
+            Group::new(&stranger, "/t/closed")
+                .members()
+                .await
+                .unwrap_err(),
+        ] {
+            assert_eq!(error.code(), Some(ErrorCode::NoAuth));
+            assert!(error.to_string().contains("/t/closed"), "{error}");
+        }
+        let services = Discovery::new(&stranger, "/t");
+        assert!(services.instances::<()>("closed").await.is_err());
+    });
+}
+
+#[test]
+fn a_client_that_gave_up_at_a_double_barrier_can_try_another_size() {
+    begin(async |servers| {
+        let client = connect(&servers);
+        let barrier = |size| DoubleBarrier::new(&client, "/round", size).acl(&Acl::open());
+        assert!(timeout(SECOND, barrier(5).enter()).await.is_none());
+        barrier(1).enter().await.unwrap().leave().await.unwrap();
     });
 }
 
@@ -257,7 +344,7 @@ fn a_lagging_server_does_not_hide_a_new_ancestor() {
     simulation.block_on(async move {
         let at = |server| connect(servers.split(',').nth(server).unwrap());
         let (first, second) = (at(leader), at((leader + 1) % 3));
-        let acl = [Acl::world(Perms::from_letters("cdrw").unwrap())];
+        let acl = [world("cdrw")];
         for round in 0..40 {
             create(&first, &format!("/{round}"), &acl).await;
             let path = format!("/{round}/n");
@@ -306,10 +393,13 @@ struct Seen {
 }
 
 fn check_recipes(seed: u64, steps: &[Step]) {
-    let world = |letters| [Acl::world(Perms::from_letters(letters).unwrap())];
     let mut workload = Workload::new(seed, Seen::default());
-    workload
-        .once(async move |client, _| client.set_acl("/node", &world("cr"), None).await.map(drop));
+    workload.once(async move |client, _| {
+        client
+            .set_acl("/node", &[world("cdr")], None)
+            .await
+            .map(drop)
+    });
     workload.clients(2, async |client, seen: &Seen| {
         let item = unique();
         let put = Queue::new(client, "/node/q").put(item.as_bytes()).await;
@@ -335,7 +425,7 @@ fn check_recipes(seed: u64, steps: &[Step]) {
         for path in &client.subtree("/node").await?[1..] {
             match client.get_acl(path).await {
                 Err(error) if error.code() == Some(ErrorCode::NoNode) => {}
-                read => assert_eq!(read?.0, world("cdrw"), "{path} has another ACL"),
+                read => assert_eq!(read?.0, [world("cdr")], "{path} has another ACL"),
             }
             if path.starts_with("/node/q/entries/") {
                 let item = String::from_utf8(client.get_data(path).await?.data).unwrap();

@@ -3,7 +3,8 @@
 
 use super::server::event;
 use super::*;
-use client_core::{AddWatchMode, EventKind, KeeperState, WatchedEvent};
+use crate::machine::NO_AUTH;
+use client_core::{AddWatchMode, EventKind, KeeperState, RecipeError, WatchedEvent};
 
 #[test]
 fn a_cache_reloads_after_a_reconnect() {
@@ -117,4 +118,47 @@ fn a_cache_syncs_and_reloads_in_the_next_session() {
     expired.close();
     assert!(expired.resumed().is_none() && expired.nodes().is_err());
     assert!(Cache::new("/a", 0).resumed().is_none());
+}
+
+#[test]
+fn a_cache_never_calls_a_node_missing_that_it_does_not_know() {
+    let error = |error| Err(ClientError::Recipe(error));
+    let mut cache = Cache::new("/a", 2);
+    assert_eq!(cache.get("/a"), error(RecipeError::CacheLoading));
+    assert!(cache.nodes().is_err());
+    for result in [
+        Ok(Response::Done),
+        data(b""),
+        children(&["closed"]),
+        Err(NO_AUTH),
+        Err(NO_AUTH),
+    ] {
+        answer(&mut cache, result);
+    }
+    for (path, expected) in [
+        ("/a/closed", Err(NO_AUTH)),
+        ("/a/closed/b", Err(NO_AUTH)),
+        ("/a/closed2", Ok(None)),
+        ("/a/b/c/d", error(RecipeError::OutsideCache)),
+        ("/ab", error(RecipeError::OutsideCache)),
+    ] {
+        assert_eq!(cache.get(path), expected, "{path}");
+    }
+    assert!(cache.get("b").is_err() && cache.get("/a/").is_err());
+    assert_eq!(cache.nodes().unwrap().count(), 1);
+    assert!(cache.unreadable().eq(["/a/closed"]));
+
+    // Somebody opens the branch, and changes it.
+    let changed = event(
+        EventKind::NodeDataChanged,
+        KeeperState::SyncConnected,
+        "/a/closed",
+    );
+    tell(&mut cache, &changed);
+    answer(&mut cache, data(b""));
+    assert_eq!(cache.get("/a/closed/b"), Err(NO_AUTH));
+    answer(&mut cache, children(&["b"]));
+    answer(&mut cache, data(b""));
+    assert!(cache.get("/a/closed/b").unwrap().is_some());
+    assert_eq!(cache.unreadable().count(), 0);
 }

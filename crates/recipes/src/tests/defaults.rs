@@ -5,7 +5,7 @@ use super::server::RIVAL;
 use super::unknown_codes::{QUEUED, first_in_the_queue};
 use super::*;
 use crate::machine::{NO_AUTH, NO_NODE, NODE_EXISTS};
-use client_core::RecipeError;
+use client_core::{PartError, RecipeError};
 use zk_types::{Instant, Perms};
 
 fn lease(pool: &Pool) -> Run<Lease> {
@@ -69,6 +69,56 @@ fn a_semaphore_that_others_name_by_its_root_is_refused() {
     run.server.put("/pool/-__lock__", b"");
     let error = ClientError::Recipe(RecipeError::SemaphoreAtRoot);
     assert_eq!(run.end().tenure(), Tenure::Failed(error));
+}
+
+#[test]
+fn a_round_of_a_double_barrier_has_one_size() {
+    let five = || {
+        Run::new(
+            Participant::new("/job", 5, "me", Vec::new(), Acl::open().to_vec()),
+            Plan::default(),
+        )
+    };
+    let refused = Attendance::Failed(ClientError::Recipe(RecipeError::BarrierSize {
+        stored: 2,
+        given: 5,
+    }));
+    let has_joined = |run: &Run<Participant>| run.server.stat("/job/_c_me_of_5").is_some();
+    let joins = |it: &ClientRequest| matches!(it, ClientRequest::Multi(_));
+
+    // The other one is there first, or joins at the same time.
+    for is_early in [true, false] {
+        let mut run = five();
+        if !is_early {
+            run.run_until(joins);
+        }
+        run.server.put_as(RIVAL, "/job/_c_a_of_2", b"");
+        assert_eq!(run.end().attendance(), refused);
+        assert!(!has_joined(&run));
+    }
+
+    // The others have entered and left between this one's join and its next listing.
+    for (size, expected) in [
+        (&b"2"[..], refused),
+        (b"5", Attendance::Inside),
+        (b"", Attendance::Inside),
+    ] {
+        let mut run = five();
+        run.run_until(joins);
+        run.run_until(|it| matches!(it, ClientRequest::GetChildren { .. }));
+        assert!(has_joined(&run));
+        run.server.put("/job/ready", size);
+        assert_eq!(run.settle().attendance(), expected);
+    }
+
+    // A later round may have another size.
+    let mut run = five();
+    run.server.put_as(RIVAL, "/job/_c_a_of_2", b"");
+    run.server.put("/job/ready", b"2");
+    run.settle();
+    run.server.remove("/job/_c_a_of_2");
+    assert_eq!(run.settle().attendance(), Attendance::Waiting);
+    assert!(has_joined(&run));
 }
 
 #[test]
@@ -146,11 +196,10 @@ fn round_trip(inheritance: &mut Inheritance, results: &[Result<Response, ClientE
 
 #[test]
 fn the_nearest_existing_ancestor_decides_in_one_round_trip() {
-    let own = entries(&["cr", "c", "r", "cra"], "ann:hash");
-    let widened = entries(&["cdrw", "c", "r", "cdrwa"], "ann:hash");
+    let own = entries(&["cr", "dwa"], "ann:hash");
     let refused = |error| Err(ClientError::Recipe(error));
     for (nearest, expected) in [
-        (acl(own), Ok(widened)),
+        (acl(own.clone()), Ok(own)),
         (
             acl(entries(&["r"], "ann:x")),
             refused(RecipeError::MaskedAcl),
@@ -185,10 +234,55 @@ fn an_empty_acl_is_inherited_as_the_open_one() {
     assert_eq!(inherited_from(Vec::new()), Acl::open());
 }
 
+/// The reply to a multi whose operation `at` fails.
+fn failing(at: usize, code: ErrorCode) -> Result<Response, ClientError> {
+    let mut parts = vec![Err(PartError::RolledBack); at];
+    parts.push(Err(PartError::Failed(code)));
+    Ok(Response::Multi(parts))
+}
+
+/// A search for `/a` that has found only `/`, where anybody may create and read.
+fn below_a_drop_box() -> Inheritance {
+    let mut inheritance = Inheritance::new(&["/a"]);
+    let root = acl(vec![Acl::world(Perms::CREATE | Perms::READ)]);
+    let results = [Ok(Response::Done), Err(NO_NODE), root, Err(NO_NODE)];
+    for result in results {
+        answer(&mut inheritance, result);
+    }
+    inheritance
+}
+
 #[test]
-fn a_creator_who_reads_through_the_world_entry_can_remove_its_znodes() {
-    let public = |perms| [entries(perms, "ann:hash"), vec![Acl::world(Perms::READ)]].concat();
-    assert_eq!(inherited_from(public(&["ca", "a"])), public(&["cdwa", "a"]));
+fn only_the_callers_own_identities_gain_rights() {
+    let (works, refused) = (
+        failing(5, ErrorCode::NodeExists),
+        failing(3, ErrorCode::NoAuth),
+    );
+    let mut inheritance = below_a_drop_box();
+    round_trip(&mut inheritance, &[refused.clone(), works, refused]);
+    let acl = inheritance.acl("/a").unwrap().unwrap();
+    let acl: Vec<_> = acl
+        .iter()
+        .map(|it| [it.scheme.clone(), it.perms.letters()])
+        .collect();
+    assert_eq!(acl, [["world", "cr"], ["auth", "cdrw"]]);
+}
+
+#[test]
+fn a_trial_whose_ancestor_has_changed_or_whose_reply_is_lost_starts_again() {
+    let changed = [ErrorCode::NodeExists, ErrorCode::NoNode].map(|code| failing(0, code));
+    for result in changed
+        .into_iter()
+        .chain([Err(ClientError::ConnectionLoss)])
+    {
+        let mut inheritance = below_a_drop_box();
+        round_trip(&mut inheritance, &[result.clone(), result.clone(), result]);
+        assert_eq!(inheritance.acl("/a"), None);
+        assert!(matches!(
+            next_request(&mut inheritance).1,
+            ClientRequest::Sync { .. }
+        ));
+    }
 }
 
 #[test]
@@ -226,4 +320,12 @@ fn the_mutants_that_skip_a_check_are_killed() {
         another_size_is_refused_without_a_wait_and_after_one,
     );
     assert_killed("acl-read-before-the-sync", an_acl_counts_only_after_a_sync);
+    assert_killed(
+        "inherited-acl-is-widened",
+        only_the_callers_own_identities_gain_rights,
+    );
+    assert_killed(
+        "barrier-ignores-other-sizes",
+        a_round_of_a_double_barrier_has_one_size,
+    );
 }

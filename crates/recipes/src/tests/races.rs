@@ -29,7 +29,7 @@ fn a_participant_drops_its_watch_if_the_previous_round_has_just_ended() {
         run.run_until(|it| matches!(it, ClientRequest::Multi(_)));
         assert_eq!(run.server.watched(), [""; 0]);
         run.settle();
-        assert_eq!(run.server.ephemerals(OWN), ["/job/_c_me"]);
+        assert_eq!(run.server.ephemerals(OWN), ["/job/_c_me_of_3"]);
     }
 }
 

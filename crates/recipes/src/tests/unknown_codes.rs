@@ -142,7 +142,7 @@ fn a_participant_retries_deleting_its_node() {
     answer(&mut participant, Err(UNKNOWN));
     answer(&mut participant, Err(UNKNOWN));
     let again = answer(&mut participant, Ok(Response::Done));
-    assert_eq!(again, deletion("/job/_c_me"));
+    assert_eq!(again, deletion("/job/_c_me_of_2"));
     assert!(participant.is_over());
 }
 

@@ -7,7 +7,7 @@ use crate::{Client, Error};
 use client_core::ClientError;
 use recipes::{Attendance, Gate, Participant};
 use std::fmt;
-use zk_types::{Acl, ErrorCode};
+use zk_types::{Acl, ErrorCode, Perms};
 
 /// A barrier that blocks waiting clients until it is removed. It outlives the session that set it
 /// up.
@@ -27,7 +27,7 @@ impl Barrier {
         Barrier {
             client: client.clone(),
             path: path.to_owned(),
-            acl: RecipeAcl::new(client, parent),
+            acl: RecipeAcl::new(client, parent).needing(Perms::CREATE),
         }
     }
 
@@ -105,7 +105,7 @@ impl DoubleBarrier {
             path: path.to_owned(),
             clients,
             name: String::new(),
-            acl: RecipeAcl::new(client, path),
+            acl: RecipeAcl::new(client, path).writing(),
         }
     }
 
@@ -126,7 +126,8 @@ impl DoubleBarrier {
     /// Waits until all clients have arrived. Dropping the future withdraws this client.
     ///
     /// # Errors
-    /// When the session ends, or a request is refused.
+    /// When the session ends, a request is refused, or another client of this round expects another
+    /// number of clients. kazoo and Curator do not state theirs.
     pub async fn enter(&self) -> Result<Inside, Error> {
         let (path, clients) = (self.path.clone(), self.clients);
         let (token, name) = (token(), self.name.clone().into_bytes());

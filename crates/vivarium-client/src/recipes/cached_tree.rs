@@ -6,16 +6,18 @@ use crate::{Client, Error};
 use client_core::ClientError;
 use recipes::{Cache, CachedNode};
 use std::fmt;
+use zk_types::ErrorCode;
 
 /// A local copy of a node and its descendants, which is kept up to date. Reading it sends no
 /// request.
 ///
 /// After its session has expired, the cache goes on in the next session, as a
 /// [`KeptNode`](super::KeptNode) does. While it reconnects, it serves its last data. Once its client
-/// is closed or a request is refused, every method returns that error.
+/// is closed or a request fails for good, every method returns that error.
 ///
-/// A node that the client may not read counts as missing. No watch reports a change of an ACL, so a
-/// node that becomes unreadable keeps its last data until the next reconnect.
+/// A node that the client may not read gives `NoAuth`, as do the paths below it, and the rest of the
+/// copy still works. No watch reports a change of an ACL, or a new node that the client may not
+/// read, so the copy learns of those only at the next reconnect.
 ///
 /// ```no_run
 /// use vivarium_client::{ClientError, recipes::CachedTree};
@@ -89,24 +91,47 @@ impl CachedTree {
         Ok(tree)
     }
 
-    /// A node of the copy.
+    /// A node of the copy, or `None` if it does not exist.
     ///
     /// # Errors
-    /// When the copy is no longer updated, because the client is closed or a request was refused.
+    /// When the path is outside the copy, or the client may not read it. Also when the copy is no
+    /// longer updated, because the client is closed or a request has failed.
     pub fn get(&self, path: &str) -> Result<Option<CachedNode>, Error> {
-        self.read(|cache| Ok(cache.get(path)?.cloned()))
+        self.read(path, |cache| Ok(cache.get(path)?.cloned()))
     }
 
-    /// All nodes of the copy with their paths, in the order of the paths.
+    /// The nodes of the copy with their paths, in the order of the paths. It lacks the
+    /// [unreadable](CachedTree::unreadable) branches.
     ///
     /// # Errors
-    /// As [`CachedTree::get`].
+    /// As [`CachedTree::get`] for the copy's root.
     pub fn nodes(&self) -> Result<Vec<(String, CachedNode)>, Error> {
-        let owned = |(path, node): (&str, &CachedNode)| (path.to_owned(), node.clone());
-        self.read(|cache| Ok(cache.nodes()?.map(owned).collect()))
+        self.read(&self.path, owned_nodes)
     }
 
-    fn read<T>(&self, read: impl FnOnce(&Cache) -> Result<T, ClientError>) -> Result<T, Error> {
+    /// The paths of the nodes that exist, but that the client may not read.
+    pub fn unreadable(&self) -> Vec<String> {
+        (self.recipe).inspect(|cache| cache.unreadable().map(str::to_owned).collect())
+    }
+
+    /// As [`CachedTree::nodes`], but fails if a node is unreadable.
+    pub(super) fn every_node(&self) -> Result<Vec<(String, CachedNode)>, Error> {
+        let read = |cache: &Cache| match cache.unreadable().next() {
+            Some(path) => Err(failed(
+                "cache",
+                path,
+                ClientError::Server(ErrorCode::NoAuth),
+            )),
+            None => owned_nodes(cache).map_err(|cause| failed("cache", &self.path, cause)),
+        };
+        self.read(&self.path, |cache| Ok(read(cache)))?
+    }
+
+    fn read<T>(
+        &self,
+        path: &str,
+        read: impl FnOnce(&Cache) -> Result<T, ClientError>,
+    ) -> Result<T, Error> {
         // The task learns of a close a moment later than the caller, and never of its runtime's end.
         let closed = self.recipe.has_ended().then_some(ClientError::Closed);
         let end = self.client.final_error().or(closed);
@@ -114,7 +139,7 @@ impl CachedTree {
             .recipe
             .inspect(read)
             .and_then(|it| end.map_or(Ok(it), Err));
-        result.map_err(|cause| failed("cache", &self.path, cause))
+        result.map_err(|cause| failed("cache", path, cause))
     }
 
     /// Waits until a node of the copy has changed since the last call of this method, or since the
@@ -122,7 +147,7 @@ impl CachedTree {
     ///
     /// # Errors
     /// [`ClientError::SessionExpired`], once for each session that has expired; the cache goes on.
-    /// Any other error is that of [`CachedTree::get`], and is final.
+    /// Any other error is final: the copy is no longer updated.
     pub async fn changed(&mut self) -> Result<(), Error> {
         let changed = |cache: &Cache| match cache.failure().or(self.client.final_error()) {
             _ if cache.expiries() > self.expiries => Some(Err(ClientError::SessionExpired)),
@@ -137,9 +162,14 @@ impl CachedTree {
     }
 }
 
+fn owned_nodes(cache: &Cache) -> Result<Vec<(String, CachedNode)>, ClientError> {
+    let owned = |(path, node): (&str, &CachedNode)| (path.to_owned(), node.clone());
+    Ok(cache.nodes()?.map(owned).collect())
+}
+
 impl fmt::Debug for CachedTree {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let nodes = self.read(|cache| Ok(cache.nodes()?.count()));
+        let nodes = self.read(&self.path, |cache| Ok(cache.nodes()?.count()));
         f.debug_struct("CachedTree")
             .field("path", &self.path)
             .field("nodes", &nodes)

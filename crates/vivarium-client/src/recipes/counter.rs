@@ -64,7 +64,7 @@ impl Counter {
             client: client.clone(),
             path: path.to_owned(),
             form,
-            acl: RecipeAcl::new(client, path),
+            acl: RecipeAcl::new(client, path).writing(),
         }
     }
 

@@ -15,7 +15,6 @@ use recipes::child;
 use recipes::retries::SessionLimit;
 use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use zk_types::{Acl, ErrorCode};
 
@@ -42,8 +41,6 @@ pub struct Discovery {
     client: Arc<Mutex<Client>>,
     path: String,
     given_acl: Option<Vec<Acl>>,
-    /// By the path of the service, whose znode may have an ACL of its own.
-    acls: Arc<Mutex<BTreeMap<String, RecipeAcl>>>,
 }
 
 impl Discovery {
@@ -53,7 +50,6 @@ impl Discovery {
             client: Arc::new(Mutex::new(client.repeating_reads())),
             path: path.to_owned(),
             given_acl: None,
-            acls: Arc::default(),
         }
     }
 
@@ -77,7 +73,10 @@ impl Discovery {
         let path = named_child("register", &service, &instance.id)?;
         let data = to_json(&path, instance)?;
         let client = self.client().clone();
-        let acl = self.acl_of(&client, &service);
+        let mut acl = RecipeAcl::new(&client, &service);
+        if let Some(given) = &self.given_acl {
+            acl.set(given);
+        }
         let node = KeptNode::keep(&client, &path, &data, &acl, Lifetime::Client).await;
         Ok(Registration {
             node: node.map_err(|cause| failed("create", &path, cause))?,
@@ -85,16 +84,6 @@ impl Discovery {
             id: instance.id.clone(),
             path,
         })
-    }
-
-    fn acl_of(&self, client: &Client, service: &str) -> RecipeAcl {
-        let mut acls = crate::lock(&self.acls);
-        let new = || RecipeAcl::new(client, service);
-        let mut acl = acls.entry(service.to_owned()).or_insert_with(new).clone();
-        if let Some(given) = &self.given_acl {
-            acl.set(given);
-        }
-        acl
     }
 
     /// The names of the services, in no particular order. A service may have no instance any more.
@@ -114,7 +103,8 @@ impl Discovery {
     /// no `P`, is left out. With `serde_json::Value` as `P`, every payload can be read.
     ///
     /// # Errors
-    /// As [`CachedTree::open`]. [`ValueError::Json`] if there are instances, but `P` fits none.
+    /// As [`CachedTree::open`], and `NoAuth` if the client may not read the service or an instance.
+    /// [`ValueError::Json`] if there are instances, but `P` fits none.
     pub async fn instances<P: DeserializeOwned>(
         &self,
         service: &str,
@@ -123,8 +113,8 @@ impl Discovery {
         instances(&cache, &child(&self.path, service))
     }
 
-    /// Waits until a service's instances differ from `known`, and returns them. Those that cannot
-    /// be read are left out.
+    /// Waits until a service's instances differ from `known`, and returns them. It leaves out
+    /// the same as [`Discovery::instances`].
     ///
     /// # Errors
     /// As [`Discovery::instances`].
@@ -187,7 +177,7 @@ fn instances<P: DeserializeOwned>(
     service: &str,
 ) -> Result<Vec<Instance<P>>, ValueError> {
     let (mut instances, mut mismatch) = (Vec::new(), None);
-    for (path, node) in cache.nodes()? {
+    for (path, node) in cache.every_node()? {
         // Every field has a default, so any object would pass for an instance.
         let outline = serde_json::from_slice::<Instance<IgnoredAny>>(&node.data);
         let is_instance = outline.is_ok_and(|it| !it.id.is_empty() || it.address.is_some());

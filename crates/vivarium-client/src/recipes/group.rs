@@ -76,7 +76,7 @@ impl Group {
     /// it follows a [`Client::sync`].
     ///
     /// # Errors
-    /// As [`CachedTree::open`].
+    /// As [`CachedTree::open`], and `NoAuth` if the client may not read the group or a member.
     pub async fn members(&self) -> Result<Vec<Member>, Error> {
         let cache = CachedTree::children(&self.client, &self.path).await?;
         members(&cache, &self.path)
@@ -99,7 +99,7 @@ impl Group {
 }
 
 fn members(cache: &CachedTree, group: &str) -> Result<Vec<Member>, Error> {
-    let nodes = cache.nodes()?.into_iter();
+    let nodes = cache.every_node()?.into_iter();
     let members = nodes.filter_map(|(path, node)| {
         let (_, name) = path.rsplit_once('/').filter(|_| path != group)?;
         Some(Member {

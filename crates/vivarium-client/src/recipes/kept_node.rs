@@ -145,13 +145,27 @@ struct Keeper {
     delay: Duration,
 }
 
+/// Why a [`Presence`] has ended.
+enum End {
+    /// Its owner has had the node deleted, or the runtime has shut down.
+    Dropped,
+    /// Another client has deleted the node. The next one gets the ACL that its ancestor has then.
+    Deleted,
+    Failed(ClientError),
+}
+
 impl Keeper {
     async fn run(mut self) {
         let mut sessions = SessionLimit::default();
         loop {
             let began = self.client.runtime().now();
-            let Some(error) = self.keep().await else {
-                return;
+            let error = match self.keep().await {
+                End::Dropped => return,
+                End::Deleted => {
+                    self.publish(false, None);
+                    continue;
+                }
+                End::Failed(error) => error,
             };
             self.publish(false, Some(error));
             let outlives_session = self.lifetime == Lifetime::Client;
@@ -175,7 +189,7 @@ impl Keeper {
                 _ if is_throttled(error) => THROTTLE_DELAY,
                 ClientError::Server(ErrorCode::NotReadOnly) if outlives_session => RETRY_DELAY_MIN,
                 // The cause may pass, as a wrong ACL or a full quota does.
-                ClientError::Server(_) | ClientError::UnknownCode(_)
+                ClientError::Server(_) | ClientError::UnknownCode(_) | ClientError::Recipe(_)
                     if self.status.borrow().was_there =>
                 {
                     self.delay = (self.delay * 2).min(RETRY_DELAY_MAX);
@@ -197,8 +211,7 @@ impl Keeper {
         }
     }
 
-    /// Keeps the node until an error. Returns `None` once its owner has had it deleted.
-    async fn keep(&mut self) -> Option<ClientError> {
+    async fn keep(&mut self) -> End {
         let client = self.client.repeating_reads();
         let prepared = async {
             // A sync confirms a session with a quorum, and needs no read permission.
@@ -207,15 +220,18 @@ impl Keeper {
         };
         let acl = tokio::select! {
             biased;
-            () = dropped(&mut self.data) => return None,
+            () = dropped(&mut self.data) => return End::Dropped,
             acl = prepared => match acl {
                 Ok(acl) => acl,
-                Err(error) => return Some(error),
+                Err(error) => return End::Failed(error),
             },
         };
         let data = self.data.borrow_and_update().clone();
         let presence = Presence::new(&self.path, data, acl, client.session().id);
-        let presence = presence.or_older(self.accepted.take());
+        let mut presence = presence.or_older(self.accepted.take());
+        if self.acl.given().is_none() {
+            presence = presence.until_deleted();
+        }
         let mut recipe = RecipeHandle::start(&self.client, presence, Presence::leave);
         // Read all under one lock: the recipe may finish on another thread in between.
         let state_of = |it: &Presence| (it.seat(), it.last_refusal(), it.is_over());
@@ -225,7 +241,10 @@ impl Keeper {
             tokio::select! {
                 biased;
                 // First, so that a caller who keeps setting data cannot hide a failure.
-                state = recipe.until(change) => known = state?,
+                state = recipe.until(change) => match state {
+                    Some(state) => known = state,
+                    None => return End::Dropped,
+                },
                 changed = self.data.changed() => {
                     if changed.is_err() {
                         break;
@@ -235,9 +254,13 @@ impl Keeper {
                 }
             }
             match known {
-                (Seat::Failed(error), _, true) => {
+                (seat, _, true) => {
                     self.accepted = recipe.inspect(|it| it.accepted().map(<[u8]>::to_vec));
-                    return Some(error);
+                    return if let Seat::Failed(error) = seat {
+                        End::Failed(error)
+                    } else {
+                        End::Deleted
+                    };
                 }
                 (Seat::Present, refusal, _) => {
                     self.delay = RETRY_DELAY_MIN;
@@ -252,7 +275,7 @@ impl Keeper {
         if !self.status.is_closed() {
             recipe.finish(Presence::leave).await;
         }
-        None
+        End::Dropped
     }
 
     fn publish(&self, is_there: bool, failure: Option<ClientError>) {

@@ -60,7 +60,7 @@ impl<M: Recipe + Send + 'static> RecipeHandle<M> {
         if turn == Turn::UntilItBegins
             && place.has_turn()
             && is_decided(client.state())
-            && let Some(acl) = acl.known()
+            && let Some(acl) = acl.given()
         {
             return RecipeHandle::start(client, machine(acl), stop);
         }

@@ -13,8 +13,7 @@ use zk_types::{Acl, Zxid};
 /// it was committed, and retries if it was not.
 ///
 /// For that check it creates an ephemeral marker node, which it deletes afterwards.
-/// Finding the marker's [ACL](crate#acls) takes a round trip. Clones share it, so begin frequent
-/// transactions with a clone of an empty one.
+/// Finding the marker's [ACL](crate#acls) takes a round trip, which [`Transaction::acl`] saves.
 ///
 /// ```no_run
 /// use vivarium_client::recipes::Transaction;

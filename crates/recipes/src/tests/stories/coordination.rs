@@ -154,7 +154,7 @@ fn the_last_participant_lets_all_in(plan: Plan) -> Run<Participant> {
     run.server.put("/job", b"orders");
     run.server.put_as(RIVAL, "/job/a", b"");
     assert_eq!(run.settle().attendance(), Attendance::Inside);
-    assert_eq!(run.server.children("/job"), ["_c_me", "a", "ready"]);
+    assert_eq!(run.server.children("/job"), ["_c_me_of_2", "a", "ready"]);
     assert_eq!(run.server.data("/job").unwrap(), b"orders");
     run.driver.update(Participant::leave);
     assert_eq!(run.settle().attendance(), Attendance::Leaving);
@@ -194,7 +194,7 @@ fn a_participant_clears_an_abandoned_round(plan: Plan) -> Run<Participant> {
     run.server.put("/job", b"");
     run.server.put("/job/ready", b"");
     assert_eq!(run.settle().attendance(), Attendance::Waiting);
-    assert_eq!(run.server.children("/job"), ["_c_me"]);
+    assert_eq!(run.server.children("/job"), ["_c_me_of_2"]);
     run.driver.update(Participant::leave);
     assert_eq!(run.end().attendance(), Attendance::Left);
     run

@@ -172,20 +172,20 @@ fn a_cache_follows_its_tree_down_to_its_depth(plan: Plan) -> Run<Cache> {
     run.server.put("/tree/secret", b"");
     run.server.unreadable = &["/tree/secret"];
     assert_eq!(run.driver.recipe().settled_changes(), None);
-    assert_holds(&mut run, &["/tree", "/tree/a", "/tree/a/b"], 3);
+    assert_holds(&mut run, &["/tree", "/tree/a", "/tree/a/b"], 4);
     for path in ["/tree", "/tree/a/b", "/tree/a/b/deep", "/tree/c"] {
         run.server.put(path, b"new");
     }
-    assert_holds(&mut run, &["/tree", "/tree/a", "/tree/a/b", "/tree/c"], 6);
+    assert_holds(&mut run, &["/tree", "/tree/a", "/tree/a/b", "/tree/c"], 7);
     run.server.remove("/tree/c");
-    assert_holds(&mut run, &["/tree", "/tree/a", "/tree/a/b"], 7);
+    assert_holds(&mut run, &["/tree", "/tree/a", "/tree/a/b"], 8);
     // This server does not replay the events that a client has missed.
     for path in ["/tree/a/b/deep", "/tree/a/b"] {
         run.server.remove(path);
     }
     run.server.messages.clear();
     run.disconnect();
-    assert_holds(&mut run, &["/tree", "/tree/a"], 8);
+    assert_holds(&mut run, &["/tree", "/tree/a"], 9);
     run.driver.update(Cache::close);
     assert_eq!(run.end().failure(), Some(ClientError::Closed));
     run
