@@ -23,7 +23,16 @@ use vivarium_runtime::{Runtime, scope};
 const POLLS_PER_BATCH_MAX: u32 = 250_000;
 
 tokio::task_local! {
-    static MACHINE: (usize, TaskRuntime);
+    static MACHINE: (Machine, TaskRuntime);
+}
+
+/// Where a task runs.
+#[derive(Clone, Debug)]
+pub struct Machine {
+    /// Its number in a [`Fault`](crate::Fault).
+    pub number: usize,
+    /// Its name in reports.
+    pub name: Arc<str>,
 }
 
 /// The runtime of the calling task's machine, which tests wrap in other networks.
@@ -32,14 +41,14 @@ pub fn current_runtime() -> Arc<dyn Runtime> {
 }
 
 /// The calling task's machine and the simulated time, or `None` outside a task.
-pub(crate) fn current_machine_and_time() -> Option<(usize, Duration)> {
-    let current = MACHINE.try_with(|(machine, runtime)| (*machine, runtime.elapsed()));
+pub(crate) fn current_machine_and_time() -> Option<(Machine, Duration)> {
+    let current = MACHINE.try_with(|(machine, runtime)| (machine.clone(), runtime.elapsed()));
     current.ok()
 }
 
 /// The tasks and timers of one process. Dropping it runs the tasks' destructors.
 pub struct Executor {
-    machine: usize,
+    machine: Machine,
     runtime: TaskRuntime,
     boundary: Rc<Boundary>,
     tasks: BTreeMap<u64, (LocalBoxFuture<'static, ()>, Waker)>,
@@ -53,7 +62,7 @@ pub struct Executor {
 
 impl Executor {
     /// An executor without tasks.
-    pub fn new(machine: usize, runtime: TaskRuntime, boundary: Rc<Boundary>) -> Executor {
+    pub fn new(machine: Machine, runtime: TaskRuntime, boundary: Rc<Boundary>) -> Executor {
         Executor {
             machine,
             runtime,
@@ -74,14 +83,14 @@ impl Executor {
     pub fn spawn(&mut self, task: LocalBoxFuture<'static, ()>) {
         self.last_id += 1;
         let (runtime, id) = (self.runtime.clone(), self.last_id);
-        let task = MACHINE.scope((self.machine, runtime.clone()), task);
+        let task = MACHINE.scope((self.machine.clone(), runtime.clone()), task);
         // Within `#[tokio::test]`, tokio's channels would use up the budget of the test's task,
         // which never yields.
         let task = unconstrained(scope(Arc::new(runtime.clone()), task));
         let waker = Waker::from(Arc::new(TaskWaker {
             runtime,
             id,
-            machine: self.machine,
+            machine: self.machine.number,
             wakes: self.boundary.wakes(),
         }));
         waker.wake_by_ref();
@@ -141,7 +150,7 @@ impl Executor {
             if let Some((task, waker)) = self.tasks.get_mut(&id)
                 && self
                     .boundary
-                    .poll(self.machine, || {
+                    .poll(self.machine.number, || {
                         task.as_mut().poll(&mut Context::from_waker(waker))
                     })
                     .is_ready()
@@ -152,7 +161,7 @@ impl Executor {
         panic!(
             "the application on machine {} is in a busy loop: it was polled {POLLS_PER_BATCH_MAX} times without waiting for the network or \
              a timer; check for a loop that retries on an expired session or a stopped node",
-            self.machine
+            self.machine.number
         );
     }
 

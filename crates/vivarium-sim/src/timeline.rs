@@ -6,6 +6,7 @@
 //! - a session that its client gives up;
 //! - a lost reply, with its client's next read and next write of that znode;
 //! - the requests and watch events around each fault and each end of a session;
+//! - the requests of a call that a history could not explain, and the last writes before them;
 //! - a few requests and watch events of the znodes that were touched last;
 //! - each client's last requests.
 //!
@@ -26,7 +27,8 @@ use self::access::{Access, Kind};
 pub(crate) use self::connection::Connection;
 use self::lease::Lease;
 use self::sessions::Sessions;
-use sim_core::internal::{ALL_EVENTS_HINT, Micros, shows_all_events};
+use crate::simulation::Replies;
+use sim_core::internal::{ALL_EVENTS_HINT, Micros, Suspect, shows_all_events};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::time::Duration;
@@ -51,6 +53,7 @@ pub(crate) struct Timeline {
     pub(crate) test_machine: Option<usize>,
     /// The znodes whose whole history is kept and reported.
     pub(crate) followed: Vec<String>,
+    pub(crate) replies: Replies,
     pub(crate) writes_sent: u64,
     pub(crate) writes_acknowledged: u64,
 }
@@ -102,12 +105,21 @@ impl Timeline {
     }
 
     /// A heading, and the most relevant rows. `name` names a machine.
-    pub(crate) fn render(&self, name: impl Fn(usize) -> String) -> String {
-        let shown = if shows_all_events() {
+    pub(crate) fn render(
+        &self,
+        suspect: Option<&Suspect>,
+        name: impl Fn(usize) -> String,
+    ) -> String {
+        let mut shown = if shows_all_events() {
             self.rows.keys().copied().collect()
         } else {
             selection::most_relevant(self, ROWS_SHOWN)
         };
+        shown.extend(
+            suspect
+                .into_iter()
+                .flat_map(|it| selection::of_suspect(&self.rows, it)),
+        );
         let (count, total) = (shown.len(), self.count);
         let heading = format!("These are {count} of its {total} events; ** marks a fault:");
         let lines = self.list(heading, shown, name);

@@ -7,6 +7,8 @@ use proptest::test_runner::{Config, FileFailurePersistence, RngSeed, TestRunner}
 use std::cell::Cell;
 use std::future::{pending, ready};
 use std::time::Duration;
+use vivarium_client::recipes::Counter;
+use vivarium_client::{Acl, Client, ConnectSettings, Perms};
 use vivarium_sim::{Fault, Group, History, Simulation, Step, Workload, faults, proptest};
 
 const MOMENT: Duration = Duration::from_millis(1);
@@ -50,6 +52,7 @@ fn inflict_on_one_server(faults: &[Fault]) {
 fn with_application() -> Simulation {
     let mut simulation = Simulation::new(1, 1);
     simulation.spawn(pending);
+    simulation.allow_no_success();
     simulation
 }
 
@@ -60,12 +63,45 @@ fn with_job(seed: u64) -> Workload<()> {
 }
 
 #[test]
-fn a_plain_history_fails_only_with_refusals_and_no_success() {
+fn a_plain_history_fails_without_a_success_unless_it_allows_that() {
     assert_empty("`\"write\"` was refused", || {
         check_history(&[UNKNOWN, REFUSED]);
     });
-    for results in [&[][..], &[UNKNOWN], &[REFUSED, Ok(())]] {
-        check_history(results);
+    for results in [&[][..], &[UNKNOWN]] {
+        assert_empty("`History::allow_no_success`", || check_history(results));
+    }
+    check_history(&[REFUSED, Ok(())]);
+    let outage = History::<(), ()>::default();
+    outage.allow_no_success();
+    outage.assert_linearizable((), |(), ()| ());
+}
+
+#[test]
+fn a_property_needs_a_request_that_succeeds_unless_it_allows_none() {
+    let add = |path: &'static str, is_outage: bool| {
+        runs(&cases(1), |_| {
+            let mut simulation = Simulation::new(1, 1);
+            let servers = simulation.connect_string();
+            let connect = move || Client::start(&servers, ConnectSettings::default()).unwrap();
+            let set_up = connect.clone();
+            simulation.block_on(async move {
+                let read_only = [Acl::world(Perms::READ)];
+                set_up().ensure_path("/closed", &read_only).await.unwrap();
+            });
+            simulation.spawn(move || {
+                let counter = Counter::new(&connect(), path);
+                async move { drop(counter.add(1).await) }
+            });
+            simulation.run_for(100 * MOMENT);
+            if is_outage {
+                simulation.allow_no_success();
+            }
+        });
+    };
+    add("/visits", false);
+    for path in ["visits", "/closed/visits"] {
+        assert_empty("no application's request succeeded", || add(path, false));
+        add(path, true);
     }
 }
 

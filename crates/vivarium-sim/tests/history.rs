@@ -133,6 +133,7 @@ fn the_checker_agrees_with_a_brute_force_search() {
     let verdicts = [Cell::new(0), Cell::new(0)];
     proptest!(config, |(calls in histories())| {
         let (history, expected) = (record(&calls), is_linearizable(&calls, 0));
+        history.allow_no_success();
         let failure = failure(|| history.assert_linearizable(0, model));
         prop_assert_eq!(failure.is_none(), expected);
         prop_assert!(failure.is_none_or(|it| it.starts_with("not linearizable")));
@@ -141,6 +142,35 @@ fn the_checker_agrees_with_a_brute_force_search() {
     // `PROPTEST_CASES` may leave too few cases to judge the mix.
     let [no, yes] = verdicts.map(Cell::into_inner);
     assert!(no + yes < 100 || no.min(yes) * 5 > no + yes, "{no}, {yes}");
+}
+
+#[test]
+fn a_model_that_sees_the_reply_may_leave_several_states() {
+    // An addition whose outcome is unknown adds 1 or 2, and otherwise replies with its amount.
+    let check = |read: u32| {
+        let outcomes = [Outcome::Reply(5), Outcome::Unknown, Outcome::Reply(read)];
+        let calls = (0..).zip([Op::Add(0), Op::Add(0), Op::Read]).zip(outcomes);
+        let calls = calls.map(|((at, op), outcome)| Call {
+            start: 2 * at,
+            end: 2 * at + 1,
+            op,
+            outcome,
+        });
+        let history = record(&Vec::from_iter(calls));
+        failure(|| {
+            history.assert_allowed(0, |sum, op, reply| match (op, reply) {
+                (Op::Read, _) => Vec::from_iter(reply.filter(|it| *it == sum).copied()),
+                (_, Some(amount)) => vec![sum + amount],
+                (_, None) => vec![sum + 1, sum + 2],
+            });
+        })
+    };
+    assert_eq!([5, 6, 7].map(check), [None, None, None]);
+    let report = check(8).unwrap();
+    assert!(
+        report.contains("Read -> 8") && report.contains("refuses that reply in the state"),
+        "{report}"
+    );
 }
 
 #[test]

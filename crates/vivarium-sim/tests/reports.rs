@@ -6,8 +6,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 use std::time::Duration;
 use vivarium_client::recipes::Lock;
-use vivarium_client::{Acl, Client, ConnectSettings, CreateMode, Unreachable, runtime};
-use vivarium_sim::{Fault, Simulation, proptest};
+use vivarium_client::{Acl, Client, ConnectSettings, CreateMode, Error, Unreachable, runtime};
+use vivarium_sim::{Fault, History, Simulation, proptest};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -309,4 +309,29 @@ fn a_pasted_case_fails_after_the_same_traffic() {
     }
     assert_eq!(simulation.trace_hash(), traces.borrow()[0]);
     assert!(failure(|| simulation.run_for(10 * SECOND)).contains("counted twice"));
+}
+
+#[test]
+fn a_report_has_the_call_that_a_history_names() {
+    let report = report(|| {
+        let mut simulation = Simulation::new(1, 1);
+        let (servers, history) = (simulation.connect_string(), Rc::new(History::default()));
+        let calls = Rc::clone(&history);
+        simulation.block_on(async move {
+            let client = Client::start(&servers, ConnectSettings::default()).unwrap();
+            for number in 1..=200 {
+                let data = format!("write {number}");
+                let write = async {
+                    Ok::<_, Error>(client.set_data("/", data.as_bytes(), None).await?.version)
+                };
+                calls.record((), write, |_| true).await.unwrap();
+            }
+        });
+        drop(simulation);
+        history.assert_allowed((), |(), (), reply| (reply != Some(&100)).then_some(()));
+    });
+    assert_in_order(
+        &report,
+        &["the test: () -> 100", "write 99", "write 100", "write 200"],
+    );
 }

@@ -5,25 +5,33 @@ use super::oracle::Check;
 use super::{Checkable, Cluster, Outcome};
 use crate::clock::{Micros, SECOND};
 use crate::emptiness::{Finding, Subject, judge};
-use crate::property::{self, ALL_EVENTS_HINT, shows_all_events};
+use crate::executor::Machine;
+use crate::property::{self, ALL_EVENTS_HINT, Suspect, shows_all_events};
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::fmt::{self, Write as _};
+use std::mem;
+use std::ops::Range;
 use std::time::Duration;
 use zab_node::{Notice, RequestId, StateMachine};
 
 /// A report shows all faults, this many of the events that directly follow them, and as many of the
 /// latest events.
 const EVENTS_MAX: usize = 100;
+/// How many events it shows before a call that a history could not explain.
+const EVENTS_BEFORE_A_SUSPECT: usize = 20;
 const EVENT_CHARS_MAX: usize = 200;
 
-/// Faults, requests, outcomes and changes of role. Dropping it reports them, in case an assertion
-/// of the test has failed.
+/// Faults, requests, outcomes and changes of role. Dropping the cluster reports them, in case an
+/// assertion of the test has failed.
 pub(super) struct Timeline {
     seed: u64,
     pub(super) now: Micros,
     pub(super) events: Vec<(Micros, Shown, String)>,
     pub(super) shows_all: bool,
+    /// The task that is making a request.
+    pub(super) caller: Option<Machine>,
+    suspect: Option<Suspect>,
     has_cut_an_event: bool,
     /// The requests for which it has noted an effect without a reply.
     unanswered: BTreeSet<RequestId>,
@@ -43,10 +51,25 @@ impl Timeline {
             now: 0,
             events: Vec::new(),
             shows_all: shows_all_events(),
+            caller: None,
+            suspect: None,
             has_cut_an_event: false,
             unanswered: BTreeSet::new(),
             is_reported: Cell::new(false),
         }
+    }
+
+    /// The indices of the events that lead up to the suspect's reply.
+    fn around_the_suspect(&self) -> Range<usize> {
+        self.suspect.as_ref().map_or_default(|suspect| {
+            let start = self
+                .events
+                .partition_point(|it| it.0 < *suspect.time.start());
+            let end = self
+                .events
+                .partition_point(|it| it.0 <= *suspect.time.end());
+            start.saturating_sub(EVENTS_BEFORE_A_SUSPECT)..end
+        })
     }
 }
 
@@ -63,21 +86,25 @@ impl fmt::Display for Timeline {
         let recent = self.events.len().saturating_sub(events_max);
         if recent > 0 {
             let since = seconds(self.events[recent].0);
+            let call = self
+                .suspect
+                .as_ref()
+                .map_or("", |_| "the unexplained call, ");
             write!(
                 f,
-                " Before {since:.3} s, only faults, lost replies and what follows them are shown."
+                " Before {since:.3} s, only {call}faults, lost replies and what follows them are shown."
             )?;
         }
         let early = self.events[..recent].iter();
         let faults = early
             .filter(|(_, shown, _)| *shown == Shown::Always)
             .count();
-        let mut until = 0;
+        let (mut until, suspect) = (0, self.around_the_suspect());
         for (index, (at, shown, event)) in self.events.iter().enumerate() {
             if *shown == Shown::Always {
                 until = index + 1 + EVENTS_MAX / faults.max(1);
             }
-            if index < until || index >= recent {
+            if index < until || index >= recent || suspect.contains(&index) {
                 write!(f, "\n  {:.3} s: {event}", seconds(*at))?;
             }
         }
@@ -88,41 +115,24 @@ impl fmt::Display for Timeline {
     }
 }
 
-impl Drop for Timeline {
-    fn drop(&mut self) {
-        if !self.is_reported.get() {
-            property::report(|| self.to_string());
-        }
-    }
-}
-
 impl<M: StateMachine> Drop for Cluster<M> {
     fn drop(&mut self) {
         // The test may have caught a failed check, and so have ended early.
         let has_failed = self.timeline.is_reported.get();
-        if let Some((at, first)) = self.latest_work {
-            // A request that was answered at once, or was given up, needs no time.
-            let mut waiting = self.pending.range(first..).map(|(id, _)| id);
-            if at < self.environment.now() {
-                judge(Subject::Work, Finding::Happened);
-            } else if let Some(id) = waiting.find(|id| !has_failed && !self.cancelled.contains(id))
-            {
-                let why = format!(
-                    "no simulated time passed after request {}, so it never ran. Call `settle` or \
-                         `run_for` after the last request",
-                    id.0
-                );
-                judge(Subject::Work, Finding::Empty(why));
-            }
+        if !has_failed {
+            let mut timeline = mem::replace(&mut self.timeline, Timeline::new(0));
+            property::report(self.environment.trace_hash(), move |suspect| {
+                timeline.suspect = suspect;
+                timeline.to_string()
+            });
         }
-        match self.tasks.as_ref().map(|tasks| tasks.added_at) {
-            Some(at) if at < self.environment.now() => judge(Subject::Work, Finding::Happened),
-            Some(_) if !has_failed => {
-                let why = "no simulated time passed after a task was spawned, so it never ran. Call \
-                           `settle` or `run_for` after the last `spawn`";
-                judge(Subject::Work, Finding::Empty(why.into()));
+        for finding in [self.commands_finding(), self.tasks_finding()]
+            .into_iter()
+            .flatten()
+        {
+            if !has_failed || matches!(finding, Finding::Happened) {
+                judge(Subject::Work, finding);
             }
-            Some(_) | None => {}
         }
         if !has_failed {
             self.faults.judge();
@@ -130,7 +140,46 @@ impl<M: StateMachine> Drop for Cluster<M> {
     }
 }
 
+impl<M: StateMachine> Cluster<M> {
+    fn commands_finding(&self) -> Option<Finding> {
+        if self.first_work? < self.environment.now() {
+            return Some(Finding::Happened);
+        }
+        // A request that was answered at once, or was given up, needs no time.
+        let id = self
+            .pending
+            .keys()
+            .find(|id| !self.cancelled.contains(id))?;
+        Some(Finding::Empty(format!(
+            "no simulated time passed after request {}, so it never ran. Call `settle` or `run_for` \
+             after the last request",
+            id.0
+        )))
+    }
+
+    fn tasks_finding(&self) -> Option<Finding> {
+        let why = if self.tasks.as_ref()?.added_at == self.environment.now() {
+            "no simulated time passed after a task was spawned, so it never ran. Call `settle` or \
+             `run_for` after the last `spawn`"
+        } else if !self.are_idle_from(self.hosts.len()) {
+            "a task of `spawn` had not returned, so its last assertions never ran. Call `settle`, or \
+             `end_tasks` if it need not finish"
+        } else {
+            return Some(Finding::Happened);
+        };
+        Some(Finding::Empty(why.into()))
+    }
+}
+
 impl<M: Checkable> Cluster<M> {
+    /// Records the request that is about to be made.
+    pub(super) fn record_request(&mut self, node: usize, what: fmt::Arguments<'_>) {
+        let caller = self.timeline.caller.as_ref();
+        let caller = caller.map_or_default(|it| format!("{}: ", it.name));
+        let number = self.next_id().0;
+        self.record(format!("{caller}request {number} at node {node}: {what}"));
+    }
+
     pub(super) fn record(&mut self, event: String) {
         self.record_as(Shown::IfRecent, event);
     }
@@ -179,6 +228,11 @@ impl<M: Checkable> Cluster<M> {
             return;
         };
         self.timeline.is_reported.set(true);
+        // All checks panic here, so only their names tell them apart.
+        let name = report
+            .split(|it: char| it == ':' || it.is_ascii_digit())
+            .next();
+        property::note_failed_check(name.unwrap_or_default(), self.trace_hash());
         let _ = write!(report, "\n{}", self.timeline);
         for (node, host) in self.hosts.iter().enumerate() {
             let voters: Vec<_> = host.settings.members.keys().map(|id| id.0).collect();

@@ -1,6 +1,9 @@
 //! One recorded call, as plain data.
 
+use crate::clock::Micros;
 use std::fmt::Debug;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// A call that [`History::record`](super::History::record) has recorded.
@@ -17,6 +20,10 @@ pub struct Call<O, R> {
     pub started_at: Option<Duration>,
     /// The simulated time of its return; `None` also if it has not returned.
     pub returned_at: Option<Duration>,
+    /// The name of `client` in reports.
+    pub(super) caller: Option<Arc<str>>,
+    /// The simulated times of its start and its return, also outside a task.
+    pub(super) time: RangeInclusive<Micros>,
     /// How many calls started earlier.
     pub(super) number: usize,
     /// The calls from this number on started after it returned.
@@ -65,8 +72,8 @@ impl<O, R> Call<O, R> {
         O: Debug,
         R: Debug,
     {
-        let origin = match self.client.zip(self.started_at) {
-            Some((machine, time)) => format!("{:>8.3} s  client {machine}", time.as_secs_f64()),
+        let origin = match self.caller.as_ref().zip(self.started_at) {
+            Some((caller, time)) => format!("{:>8.3} s  {caller}", time.as_secs_f64()),
             None => format!("call {}", self.number),
         };
         let reply = match (self.reply(), self.returned_at) {

@@ -15,6 +15,17 @@ const STEPS_PER_ORDER: usize = 50;
 /// depth first, it would try every subset of the unknown calls at each dead end.
 const UNKNOWN_PENALTY: usize = 4;
 
+/// Gives the states that an operation can leave, if it has this reply or an unknown one.
+pub(super) trait Model<O, R, S> {
+    fn step(&self, state: &S, operation: &O, reply: Option<&R>) -> impl IntoIterator<Item = S>;
+}
+
+impl<O, R, S, I: IntoIterator<Item = S>, F: Fn(&S, &O, Option<&R>) -> I> Model<O, R, S> for F {
+    fn step(&self, state: &S, operation: &O, reply: Option<&R>) -> impl IntoIterator<Item = S> {
+        self(state, operation, reply)
+    }
+}
+
 pub(super) enum Verdict<'a, O, R, S> {
     Linearizable,
     /// The first call that no order explains, and a state in which it was tried.
@@ -46,7 +57,16 @@ struct Position<S> {
     state: S,
 }
 
-#[derive(Clone)]
+impl<S> Position<S> {
+    fn with(&self, state: S) -> Position<S> {
+        Position {
+            first_missing: self.first_missing,
+            later: self.later.clone(),
+            state,
+        }
+    }
+}
+
 struct Order<S> {
     position: Position<S>,
     unknown: BTreeSet<usize>,
@@ -60,7 +80,7 @@ enum Extension {
     Unknown,
 }
 
-impl<'a, O: PartialEq, R: PartialEq, S: Clone + Ord> Search<'a, O, R, S> {
+impl<'a, O: PartialEq, R, S: Clone + Ord> Search<'a, O, R, S> {
     pub(super) fn new(calls: impl Iterator<Item = &'a Call<O, R>>) -> Self {
         let (mut answered, unknown): (Vec<_>, Vec<_>) = calls.partition(|it| it.reply().is_some());
         answered.sort_by_key(|call| (call.next_call, call.returned_at));
@@ -85,11 +105,7 @@ impl<'a, O: PartialEq, R: PartialEq, S: Clone + Ord> Search<'a, O, R, S> {
         }
     }
 
-    pub(super) fn run(
-        mut self,
-        state: S,
-        model: &impl Fn(&mut S, &O) -> R,
-    ) -> Verdict<'a, O, R, S> {
+    pub(super) fn run(mut self, state: S, model: &impl Model<O, R, S>) -> Verdict<'a, O, R, S> {
         let mut furthest = Position {
             first_missing: 0,
             later: BTreeSet::new(),
@@ -121,14 +137,14 @@ impl<'a, O: PartialEq, R: PartialEq, S: Clone + Ord> Search<'a, O, R, S> {
         Verdict::Unexplained(self.answered[furthest.first_missing], furthest.state)
     }
 
-    fn append_answered(&mut self, order: &Order<S>, model: &impl Fn(&mut S, &O) -> R) {
+    fn append_answered(&mut self, order: &Order<S>, model: &impl Model<O, R, S>) {
         let mut candidates = self.concurrent[order.position.first_missing].clone();
         candidates.retain(|it| !order.position.later.contains(it));
         for index in candidates.into_iter().rev() {
             self.steps += 1;
-            let (call, mut position) = (self.answered[index], order.position.clone());
-            let expected = model(&mut position.state, &call.operation);
-            if call.reply() == Some(&expected) {
+            let call = self.answered[index];
+            for state in model.step(&order.position.state, &call.operation, call.reply()) {
+                let mut position = order.position.with(state);
                 position.later.insert(index);
                 while position.later.remove(&position.first_missing) {
                     position.first_missing += 1;
@@ -142,7 +158,7 @@ impl<'a, O: PartialEq, R: PartialEq, S: Clone + Ord> Search<'a, O, R, S> {
         }
     }
 
-    fn append_unknown(&mut self, order: &Order<S>, model: &impl Fn(&mut S, &O) -> R) {
+    fn append_unknown(&mut self, order: &Order<S>, model: &impl Model<O, R, S>) {
         let due = self.answered[order.position.first_missing];
         for index in 0..self.unknown.partition_point(|(it, _)| !due.precedes(it)) {
             let (call, previous) = self.unknown[index];
@@ -152,14 +168,15 @@ impl<'a, O: PartialEq, R: PartialEq, S: Clone + Ord> Search<'a, O, R, S> {
                 continue;
             }
             self.steps += 1;
-            let mut state = order.position.state.clone();
-            model(&mut state, &call.operation);
-            if state != order.position.state {
-                let mut longer = order.clone();
-                longer.position.state = state;
-                longer.unknown.insert(index);
-                longer.unknown_in_a_row += 1;
-                self.visit(longer);
+            let states = model.step(&order.position.state, &call.operation, None);
+            for state in states.into_iter().filter(|it| *it != order.position.state) {
+                let mut unknown = order.unknown.clone();
+                unknown.insert(index);
+                self.visit(Order {
+                    position: order.position.with(state),
+                    unknown,
+                    unknown_in_a_row: order.unknown_in_a_row + 1,
+                });
             }
         }
     }

@@ -7,12 +7,15 @@
 ///   runs unless you set `max_shrink_iters`.
 /// - Faults are removed until the case passes without any single one of those that are left. That
 ///   applies to [`faults`](crate::faults), and to `run_with_faults` of `vivarium-sim`.
+/// - A smaller case counts only if it fails at the same assertion. The smallest is run several times,
+///   and is called minimal only if it repeats exactly.
 /// - The case is saved in the package's `proptest-regressions/`, and runs first from then on.
 /// - The test panics once, with the timeline of the smallest failing run.
 ///
 /// If all cases pass, the test still fails if it checked nothing in any of them:
 ///
-/// - Commands, jobs or applications were added, and never ran.
+/// - Commands, jobs or applications were added, and never ran; no application's request succeeded;
+///   or a task of a `Cluster` had not returned.
 /// - Faults were inflicted, and all were skipped. This needs at least eight cases.
 /// - Histories were checked, and no call succeeded. This needs at least eight cases too.
 ///

@@ -11,9 +11,20 @@ use std::fmt::Write as _;
 /// A timeline's text from here on goes at the very end of a report.
 const CODE_TO_PASTE: &str = "\nTo keep this case";
 
+const BY_CHANCE: &str = "Something other than the seed decides the run, such as a HashMap, a `select!` without \
+                         `biased;`, the real time or an earlier case.";
+
+/// How often the smallest case must fail again before it is called minimal. One that fails every
+/// second time passes for minimal once in 256 searches, with the repetition of the first failure.
+const CONFIRMATIONS: u32 = 7;
+
 pub(super) struct Search<'a> {
     test: Box<dyn Test + 'a>,
     smallest: Option<Attempt>,
+    /// The message of the first failure.
+    first: String,
+    /// Whether two runs of the same case have had different traffic.
+    has_varied: bool,
     phase: Phase,
     /// The length of the arguments' text when this pass over them began.
     length: usize,
@@ -26,6 +37,8 @@ enum Phase {
     Repetition,
     Argument(usize),
     Faults(Shrinking<RandomFault>),
+    /// Repeats the smallest case this many more times.
+    Confirmation(u32),
     Minimal,
     Unrepeatable,
     Inconclusive,
@@ -36,6 +49,8 @@ impl<'a> Search<'a> {
         Search {
             test,
             smallest: None,
+            first: String::new(),
+            has_varied: false,
             phase: Phase::Repetition,
             length: usize::MAX,
             drawn: 0,
@@ -51,10 +66,26 @@ impl<'a> Search<'a> {
             Phase::Minimal | Phase::Unrepeatable | Phase::Inconclusive => return nothing,
             Phase::Repetition | Phase::Argument(_) => None,
             Phase::Faults(faults) => Some(faults.current()),
+            Phase::Confirmation(_) => {
+                let scheduled = self.smallest.as_ref().filter(|it| it.is_scheduled);
+                scheduled.map(|it| it.random_faults.clone())
+            }
         };
         let attempt = Attempt::run(&*self.test, schedule);
-        let has_failed = attempt.has_failed() && !(is_shrinking && attempt.is_inconclusive);
+        // A smaller case may fail for another reason, such as that nothing was written. Taking it
+        // would hide the bug that was found.
+        let has_failed = match &self.smallest {
+            Some(smallest) => attempt.fails_like(smallest) && !attempt.is_inconclusive,
+            None => attempt.has_failed(),
+        };
         if has_failed {
+            match (&self.smallest, &self.phase) {
+                (None, _) => self.first = attempt.headline(),
+                (Some(same), Phase::Repetition | Phase::Confirmation(_)) => {
+                    self.has_varied |= same.traces != attempt.traces;
+                }
+                (Some(_), _) => {}
+            }
             if attempt.is_inconclusive {
                 self.phase = Phase::Inconclusive;
             }
@@ -73,7 +104,9 @@ impl<'a> Search<'a> {
         loop {
             self.phase = match &mut self.phase {
                 Phase::Repetition if has_failed => Phase::Argument(0),
-                Phase::Repetition => Phase::Unrepeatable,
+                Phase::Confirmation(1) if has_failed => Phase::Minimal,
+                Phase::Confirmation(left) if has_failed => return *left -= 1,
+                Phase::Repetition | Phase::Confirmation(_) => Phase::Unrepeatable,
                 Phase::Argument(index) => match self.test.step(*index, has_failed) {
                     Some(true) => return,
                     Some(false) => Phase::Argument(*index + 1),
@@ -88,7 +121,7 @@ impl<'a> Search<'a> {
                     if has_candidate {
                         return;
                     }
-                    Phase::Minimal
+                    return self.phase = self.confirmation();
                 }
                 Phase::Minimal | Phase::Unrepeatable | Phase::Inconclusive => return,
             };
@@ -108,6 +141,16 @@ impl<'a> Search<'a> {
         Phase::Faults(Shrinking::new(smallest.random_faults.clone(), None))
     }
 
+    /// A strategy of the user's own need not end at its last failing value.
+    fn confirmation(&self) -> Phase {
+        let smallest = self.smallest.as_ref().expect("the case has failed");
+        if self.test.describe().len() == smallest.inputs.len() {
+            Phase::Confirmation(CONFIRMATIONS)
+        } else {
+            Phase::Minimal
+        }
+    }
+
     pub(super) fn will_shrink(&self) -> bool {
         !matches!(self.phase, Phase::Inconclusive)
     }
@@ -123,7 +166,18 @@ impl<'a> Search<'a> {
         let (inputs, needed) = (&smallest.inputs, smallest.random_faults.len());
         let mut text = smallest.to_string();
         let code = text.split_off(text.rfind(CODE_TO_PASTE).unwrap_or(text.len()));
+        if self.first != smallest.headline() {
+            let _ = write!(
+                text,
+                "\nBefore shrinking, the message was: {}\n",
+                self.first
+            );
+        }
         let _ = match (&self.phase, self.drawn) {
+            (Phase::Minimal, _) if self.has_varied => write!(
+                text,
+                "\nInput: {inputs}\nIt failed again, but with other traffic, so it may not be minimal. {BY_CHANCE}"
+            ),
             (Phase::Minimal, 0) => write!(text, "\nMinimal failing input: {inputs}"),
             (Phase::Minimal, drawn) => write!(
                 text,
@@ -132,8 +186,7 @@ impl<'a> Search<'a> {
             ),
             (Phase::Unrepeatable, _) => write!(
                 text,
-                "\nInput: {inputs}\nIt passed when it was run again, so it was not shrunk. Something other than the \
-                 seed decides the run, such as a HashMap, the real time or an earlier case."
+                "\nInput: {inputs}\nIt passed when it was run again, or failed elsewhere, so it is not minimal. {BY_CHANCE}"
             ),
             (Phase::Repetition | Phase::Inconclusive, _) => {
                 write!(text, "\nInput, not shrunk: {inputs}")

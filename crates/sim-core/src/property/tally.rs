@@ -10,7 +10,7 @@ use proptest::test_runner::{TestCaseError, TestCaseResult};
 pub(super) const EXTRA_CASES_MAX: u32 = 256;
 
 /// Work is judged however few cases were asked for, and a function that returns early looks like a
-/// forgotten `run`. So it needs more evidence, which is cheap: no time passes in those cases.
+/// forgotten `run`. So it needs more evidence.
 const IDLE_CASES_MIN: u32 = 64;
 
 const SUBJECTS: [Subject; 3] = [Subject::Work, Subject::Faults, Subject::History];

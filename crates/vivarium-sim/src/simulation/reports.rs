@@ -3,6 +3,7 @@
 use super::Simulation;
 use crate::timeline::seconds;
 use sim_core::internal::report;
+use std::mem;
 
 impl Simulation {
     /// What has happened to a znode and its children so far, in the format of a report: requests,
@@ -26,9 +27,27 @@ impl Simulation {
         self.name(machine) + if is_leader { " (the leader)" } else { "" }
     }
 
-    /// A machine's name in reports, which has its number in a [`Fault`](crate::Fault).
     pub(super) fn name(&self, machine: usize) -> String {
-        if machine < self.servers.len() {
+        self.names().of(machine)
+    }
+
+    pub(super) fn names(&self) -> Names {
+        Names {
+            servers: self.servers.len(),
+            test_machine: self.test_machine,
+        }
+    }
+}
+
+pub(super) struct Names {
+    servers: usize,
+    test_machine: Option<usize>,
+}
+
+impl Names {
+    /// A machine's name in reports, which has its number in a [`Fault`](crate::Fault).
+    pub(super) fn of(&self, machine: usize) -> String {
+        if machine < self.servers {
             format!("server {machine}")
         } else if self.test_machine == Some(machine) {
             "the test".to_owned()
@@ -42,15 +61,13 @@ impl Drop for Simulation {
     fn drop(&mut self) {
         // An application's panic can end a run before the next row is due.
         self.timeline.note_lapses(self.environment.now());
-        report(|| {
-            format!(
-                "Seed {} failed at {:.3} s. {}\n\n{}",
-                self.script.seed,
-                seconds(self.environment.now()),
-                self.timeline.render(|machine| self.name(machine)),
-                self.script
-            )
+        let (work, names) = (self.work(), self.names());
+        let (timeline, script) = (mem::take(&mut self.timeline), mem::take(&mut self.script));
+        let (seed, now) = (script.seed, seconds(self.environment.now()));
+        report(self.trace_hash(), move |suspect| {
+            let events = timeline.render(suspect.as_ref(), |machine| names.of(machine));
+            format!("Seed {seed} failed at {now:.3} s. {events}\n\n{script}")
         });
-        self.judge_emptiness();
+        self.judge_emptiness(work);
     }
 }

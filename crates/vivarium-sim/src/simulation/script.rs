@@ -5,6 +5,7 @@ use sim_core::Fault;
 use sim_core::internal::{Micros, RequestedMutant};
 use std::fmt;
 
+#[derive(Default)]
 pub(super) struct Script {
     pub(super) seed: u64,
     pub(super) servers: usize,

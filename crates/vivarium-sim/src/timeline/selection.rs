@@ -8,13 +8,15 @@
 //! each fault and each end of a session, which counts for more than that from the end of the run.
 
 use super::{Kind, Message, Outcome, Row, Rows, SessionRow, Timeline, parent};
-use sim_core::internal::Micros;
+use sim_core::internal::{Micros, Suspect};
 use std::cmp::Reverse;
 use std::collections::btree_map::Range;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How many of the last faults, writes without a reply, and ends of sessions are followed up.
 const FOLLOWED_UP: usize = 10;
+
+const WRITES_BEFORE_A_SUSPECT: usize = 4;
 
 /// How many rows on each side of a fault are considered.
 const SURROUNDINGS: usize = 1_000;
@@ -72,6 +74,28 @@ pub(super) fn most_relevant(timeline: &Timeline, count: usize) -> BTreeSet<u64> 
         chosen.insert(number);
     }
     chosen
+}
+
+/// The requests of a call that a history could not explain, and the last writes to their znodes
+/// before it returned.
+pub(super) fn of_suspect(rows: &Rows, suspect: &Suspect) -> Vec<u64> {
+    let earlier = || {
+        messages(rows.range(..))
+            .rev()
+            .filter(|it| rows[&it.0].0 <= *suspect.time.end())
+    };
+    let own = earlier().filter(|(number, it)| {
+        suspect.time.contains(&rows[number].0) && suspect.machine.is_none_or(|own| own == it.client)
+    });
+    let own: Vec<_> = own.take(FOLLOWED_UP).collect();
+    let writes = earlier().filter(|(_, it)| {
+        it.access.kind == Kind::Write && own.iter().any(|(_, own)| own.access.overlaps(&it.access))
+    });
+    let writes: Vec<_> = writes.take(WRITES_BEFORE_A_SUSPECT).collect();
+    own.into_iter()
+        .chain(writes)
+        .map(|(number, _)| number)
+        .collect()
 }
 
 /// The messages around a row, each with its distance. Earlier ones count as twice as far.

@@ -6,7 +6,7 @@ use super::*;
 fn a_command_after_which_no_time_passed_fails() {
     let forget_to_settle = |seed| {
         let mut cluster = Cluster::<Tickets>::new(seed, 3);
-        buy(&mut cluster, 0);
+        cluster.run_for(ms(10));
         cluster.submit_everywhere(Buy);
         cluster.inflict(Fault::Isolate(0));
     };
@@ -16,6 +16,31 @@ fn a_command_after_which_no_time_passed_fails() {
     ] {
         assert!(message.contains("never ran. Call `settle`"), "{message}");
     }
+}
+
+#[test]
+fn a_test_may_end_with_a_pending_command() {
+    let mut cluster = Cluster::<Tickets>::new(1, 3);
+    buy(&mut cluster, 0);
+    let id = cluster.submit(0, Buy);
+    assert_eq!(*cluster.outcome(id), Outcome::Pending);
+}
+
+#[test]
+fn a_task_that_has_not_returned_fails_unless_it_was_ended() {
+    let unfinished = |seed| {
+        let mut cluster = Cluster::<Tickets>::new(seed, 1);
+        cluster.spawn(async |_| zab_driver::runtime::sleep(ms(100)).await);
+        cluster.run_for(ms(10));
+        cluster
+    };
+    for message in [
+        failure(|| drop(unfinished(1))),
+        failure(|| proptest!(fixed_search(1), |(seed: u64)| drop(unfinished(seed)))),
+    ] {
+        assert!(message.contains("had not returned"), "{message}");
+    }
+    unfinished(1).end_tasks();
 }
 
 #[test]

@@ -57,6 +57,87 @@ fn a_failure_that_does_not_repeat_is_called_so() {
 }
 
 #[test]
+fn the_smallest_case_is_minimal_only_if_it_repeats_exactly() {
+    let runs = Cell::new(0_u64);
+    let run = || runs.replace(runs.get() + 1);
+    let report = failure(|| proptest!(config(), |(_seed: u64)| assert_eq!(run(), 5)));
+    assert!(report.contains("passed when it was run again"), "{report}");
+    let with_traffic = |seed: &dyn Fn() -> u64| {
+        failure(|| {
+            proptest!(config(), |(_seed: u64)| {
+                assert_eq!(Cluster::<Tickets>::new(seed(), 3).trace_hash(), 0);
+            });
+        })
+    };
+    assert!(with_traffic(&|| 1).contains("Minimal failing input"));
+    let report = with_traffic(&run);
+    assert!(
+        report.contains("with other traffic") && !report.contains("Minimal"),
+        "{report}"
+    );
+}
+
+#[test]
+fn shrinking_keeps_to_the_assertion_that_failed() {
+    let is_bug = |faults: &[Fault]| faults.contains(&Fault::Crash(0));
+    for report in [
+        failure(|| {
+            proptest!(config(), |(faults in sim_core::faults(1, 30))| {
+                assert!(!is_bug(&faults), "a bug among {}", faults.len());
+                assert!(!faults.is_empty(), "no progress");
+            });
+        }),
+        failure(|| {
+            proptest!(config(), |(faults in sim_core::faults(1, 30))| {
+                prop_assert!(!is_bug(&faults), "a bug among {}", faults.len());
+                prop_assert!(!faults.is_empty(), "no progress");
+            });
+        }),
+    ] {
+        assert!(report.starts_with("a bug among 1"), "{report}");
+        assert!(
+            report.contains("the message was: a bug among 30"),
+            "{report}"
+        );
+    }
+}
+
+#[test]
+fn a_report_shows_the_call_that_a_history_names_with_the_same_name() {
+    for has_tasks in [true, false] {
+        let report = failure(|| {
+            proptest!(config(), |(_seed: u64)| {
+                let mut cluster = Cluster::<Tickets>::new(3, 3);
+                let history = std::rc::Rc::new(crate::History::default());
+                for _ in 0..150 {
+                    let calls = history.clone();
+                    if has_tasks {
+                        cluster.block_on(async move |nodes| {
+                            _ = calls.record((), nodes.get(0).submit(Buy), |_| true).await;
+                        });
+                    } else {
+                        let call = calls.start(());
+                        buy(&mut cluster, 0);
+                        let reply = *cluster.replies().last().unwrap();
+                        calls.finish(call, crate::history::Outcome::Ok(reply));
+                    }
+                }
+                history.assert_allowed((), |(), (), reply| (reply != Some(&60)).then_some(()));
+            });
+        });
+        assert!(
+            report.contains("is applied: 60\n") && !report.contains("is applied: 70\n"),
+            "{report}"
+        );
+        let names = ["s  client 3: () -> 60", "s: client 3: request 59 at node 0"];
+        assert!(
+            names.iter().all(|it| report.contains(it) == has_tasks),
+            "{report}"
+        );
+    }
+}
+
+#[test]
 fn a_report_shows_what_followed_a_fault_long_before_the_end() {
     let report = failure(|| {
         let mut cluster = Cluster::<Tickets>::new(3, 3);
