@@ -167,12 +167,10 @@ impl Shrinker<'_> {
     /// Runs the candidate and keeps it as the best script if it violates the same rule. Returns
     /// whether it was kept.
     fn try_script(&mut self, candidate: Script) -> bool {
-        if candidate == self.best {
-            return true;
-        }
-        if !(self.has_time)() {
-            return false;
-        }
+        candidate == self.best || (self.has_time)() && self.try_anyway(candidate)
+    }
+
+    fn try_anyway(&mut self, candidate: Script) -> bool {
         self.tries += 1;
         let report = run_script(&candidate, Tracing::Off);
         let is_same = signature(&report) == self.signature && (self.is_fair)(&candidate);
@@ -191,11 +189,18 @@ impl Shrinker<'_> {
 
     /// Removes everything after the violation, and ends the faults soon after the last one.
     fn drop_tail(&mut self) {
-        let end = self.report.sim_ms * 1_000 + 1_000;
-        self.try_change(|script| {
-            script.ops.retain(|op| op.at <= end);
-            script.faults.retain(|injection| injection.at <= end);
-        });
+        let end = self
+            .report
+            .violated_at
+            .unwrap_or(self.report.sim_ms * 1_000)
+            + 1_000;
+        let mut head = self.best.clone();
+        head.ops.retain(|op| op.at <= end);
+        head.faults.retain(|injection| injection.at <= end);
+        // This one run is worth it even when the time is up.
+        if head != self.best {
+            self.try_anyway(head);
+        }
         let last_op = self.best.ops.last().map_or(0, |op| op.at);
         let last_fault = self.best.faults.last().map_or(0, |injection| injection.at);
         let last = last_op.max(last_fault) + 1_000;

@@ -151,7 +151,7 @@ fn a_forbidden_line_counts_only_between_its_neighbours() {
     for (expected, holds) in [
         ("no c1 sees", false),
         ("no c1 sees|fault pause c2", true),
-        ("fault pause c2|no c2 sees|no c1 sees|all healed", false),
+        ("fault pause c2|no c2 lost|no c1 sees|all healed", false),
         ("c1 sees|no c1 sees", false),
         ("no c1 sees|c1 sees|no c1 sees|c1 sees|no c1 sees", true),
         ("all healed|no c1 sees|no c1 lost", true),
@@ -183,7 +183,7 @@ fn every_beginning_of_a_promised_wording_can_be_forbidden() {
         "c1 ls / -> [a]",
         "c1 multi check /a ; delete /b -> error NoNode",
     ] {
-        let requests = "at 1s: c1 get /a\nat 1s: c1 ls /\nat 1s: c1 exists /s9\nat 1s: c1 multi check /a ; delete /b";
+        let requests = "at 1s: c1 watch / recursive\nat 1s: c1 get /a\nat 1s: c1 ls /\nat 1s: c1 exists /s9\nat 1s: c1 multi check /a ; delete /b";
         for end in line
             .match_indices(' ')
             .map(|(at, _)| at)

@@ -83,13 +83,88 @@ fn a_set_up_must_find_its_znode_and_have_its_rights() {
     assert_fails(&format!("{create}\n{create}\n{stated}"), 2, "NoNode");
     let neighbours = "knob neighbours = true";
     assert_fails(&format!("{create}\n{neighbours}"), 1, "with neighbours");
-    for rest in [" -> error", " if possible", "\nseed 0"] {
+    for rest in [" -> error", " if possible", " -> created or error NoNode"] {
         assert_passes(&format!("{create}{rest}"));
     }
     assert_passes(&format!("{create}\n{stated}"));
     assert_passes(&format!("{create}\n{stated}\n{neighbours}"));
-    assert_passes(&format!("{closed}\n{closed}"));
-    assert_passes("at 1s: c1 multi delete /a\nat 1s: c1 reads get /a\nat 1s: c1 exists /a");
+}
+
+#[test]
+fn every_unstated_error_fails_except_a_lost_connection() {
+    let create = "at 1s: c1 create /a null";
+    assert_fails(
+        &format!("{create}\n{create}\nseed 0"),
+        2,
+        "add `-> error NodeExists`",
+    );
+    assert_passes(&format!("# Found by swarm 1\n{create}\n{create}"));
+    let multi = "at 1s: c1 multi create /a null ; delete /b";
+    assert_fails(multi, 1, "add `-> error RolledBack ; error NoNode`");
+    assert_fails("at 1s: c1 reads ls / ; get /a", 1, "failed with NoNode");
+    assert_passes("at 1s: c1 exists /a");
+    let lost = "at 1s: c1 sync /\nat 1.00001s: disconnect c1 to c1 for 10ms";
+    assert!(
+        play(lost)
+            .transcript
+            .iter()
+            .any(|it| it.contains("ConnectionLoss"))
+    );
+    assert_passes(lost);
+
+    let race =
+        |replies: &str| format!("{create} -> {replies}\nat 1s: c2 create /a null -> {replies}");
+    assert_passes(&race("created /a or error NodeExists"));
+    assert_fails(&race("error NoNode or error NoAuth"), 1, "was answered");
+    assert_passes("at 1s: c1 ls / -> [a] or [zookeeper]");
+}
+
+#[test]
+fn a_ban_on_events_needs_a_watch_of_that_client() {
+    let file = |watch: &str, ban: &str| {
+        format!(
+            "ensemble 3 servers 2 clients\nat 1s: c1 create /a/b null\nat 1s: {watch}\nexpect no c2 {ban}"
+        )
+    };
+    for (watch, ban) in [
+        ("c2 exists /a/c watching", "sees NodeDeleted /a/b"),
+        ("c1 exists /a/b watching", "sees NodeDeleted /a/b"),
+        ("c2 watch /a", "sees NodeDeleted /a/b"),
+        ("c2 get /a/b", "sees NodeDeleted"),
+        ("load c2 to c2 updates 1", "sees"),
+    ] {
+        assert_refused(&file(watch, ban), "no line sets a watch of c2");
+    }
+    for (watch, ban) in [
+        ("c2 ls /a/b watching", "sees NodeDataChanged /a/b"),
+        ("c2 watch /a recursive", "sees NodeDeleted /a/b"),
+        ("c2 exists /other watching", "sees"),
+        (
+            "load c1 to c2 listings 1",
+            "sees NodeChildrenChanged /directory",
+        ),
+    ] {
+        Scenario::read(&file(watch, ban)).expect(watch);
+    }
+}
+
+#[test]
+fn a_line_can_wait_for_a_watch_event() {
+    let lines = |times: u32| {
+        format!(
+            "at 1s: c2 watch /a:1\nat 1.1s: c1 create /a:1 null\nat 1.2s: c1 set /a:1 \"x\"\n\
+             at 1.3s: c1 set /a:1 \"y\"\nwhen c2 sees NodeCreated /a:1: c2 get /a:1 -> null\n\
+             when c2 sees NodeDataChanged /a:1 times {times}: c2 get /a:1 -> \"y\""
+        )
+    };
+    assert_passes(&lines(2));
+    assert_fails(&lines(1), 6, "was answered");
+    assert_fails(
+        &lines(3),
+        6,
+        "`c2 sees NodeDataChanged /a:1 times 3` never held",
+    );
+    assert_refused("when c1 sees NodeGone /a: c1 sync /", "NodeCreated|");
 }
 
 #[test]
@@ -142,7 +217,7 @@ fn a_reply_has_its_whole_path_and_its_whole_list() {
 
 #[test]
 fn a_request_without_its_reply_must_succeed() {
-    let create = "at 1s: c1 create / null\nexpect c1 create /";
+    let create = "at 1s: c1 create / null -> error\nexpect c1 create /";
     assert_fails(create, 2, "matches only a success");
     assert_passes("at 1s: c1 get /\nexpect c1 get /");
 }

@@ -145,7 +145,7 @@ fn the_transcript_shows_each_request_with_its_reply() {
          when c1 answered 1: c1 get /a
          at 2.1s: c1 multi set /a \"2\" ; check /a
          at 2.2s: c1 get /none -> error
-         at 2.3s: c1 get relative
+         at 2.3s: c1 get relative -> error
          at 2.9s: part c1 for 1s
          at 3s: c1 delete /a
          at 3.1s: disconnect c1 to c1 for 1ms",

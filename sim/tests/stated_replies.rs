@@ -136,7 +136,7 @@ fn an_error_may_be_spelt_as_in_zookeeper() {
         let reply = format!("{request} -> error {name}");
         let outcome = play(&format!("at 1s: {reply}\nexpect {reply}"));
         assert_eq!(outcome.surprise, None, "{name}");
-        let banned = play(&format!("at 1s: {request}\nexpect no {reply}"));
+        let banned = play(&format!("at 1s: {request} -> error\nexpect no {reply}"));
         assert_eq!(banned.contradictions.len(), 1, "{name}");
     }
 }

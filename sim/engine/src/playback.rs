@@ -34,6 +34,8 @@ pub struct Playback {
     pub faults: usize,
     /// How many `when` lines have had their turn.
     pub(crate) anchored: usize,
+    /// How often each client has had each watch event.
+    pub(crate) events: BTreeMap<(usize, String), u64>,
     /// Why the fault that is being applied has no effect.
     pub(crate) miss: Option<String>,
     unanswered: Vec<(Ticket, Op)>,

@@ -1,6 +1,7 @@
 //! The results of a run.
 
 use serde::Serialize;
+use sim_core::internal::Micros;
 use sim_oracles::liveness::Recovery;
 use sim_oracles::rule::{Rule, Tally};
 use sim_oracles::violation::Violation;
@@ -30,6 +31,9 @@ pub struct Report {
     pub trace_hash: u128,
     pub events: u64,
     pub sim_ms: u64,
+    /// When the rule was violated, if that was found only afterwards.
+    #[serde(skip)]
+    pub violated_at: Option<Micros>,
     /// Operations that clients completed.
     pub client_ops: u64,
     /// Transactions that were committed.
@@ -66,6 +70,7 @@ impl Report {
             trace_hash: 0,
             events: 0,
             sim_ms: 0,
+            violated_at: None,
             client_ops: 0,
             txns: 0,
             recovery_ms: None,

@@ -200,6 +200,7 @@ pub(crate) fn report(
         trace_hash: world.env.trace_hash.value(),
         events: world.env.trace_hash.events(),
         sim_ms: world.env.queue.now() / 1_000,
+        violated_at: violation.and_then(|it| Some(it.offence?.time)),
         client_ops: clients.iter().map(|client| client.answered).sum(),
         txns: u64::try_from(world.ensemble.oracles.ledger.entries().len()).expect("a length"),
         recovery_ms: world.recovery.map(|time| time / 1_000),

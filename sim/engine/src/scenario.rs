@@ -65,7 +65,7 @@ fn play(world: &mut World, waiting: &mut std::slice::Iter<'_, Anchored>) -> Resu
         stepped?;
         while let Some(next) = waiting.as_slice().first()
             && world.env.phase == Phase::Faults
-            && is_true(next.fact, world)?
+            && is_true(&next.fact, world)?
         {
             waiting.next();
             match &next.what {
@@ -111,11 +111,11 @@ pub(crate) fn surprise(scenario: &Scenario, report: &Report) -> Option<String> {
 }
 
 /// Whether the fact is true now.
-fn is_true(fact: Fact, world: &mut World) -> Result<bool, Violation> {
+fn is_true(fact: &Fact, world: &mut World) -> Result<bool, Violation> {
     let hosts = &world.ensemble.hosts;
     let replica = |server: usize| hosts.get(server)?.replica();
     let role = |server| replica(server).map(|replica| replica.role());
-    Ok(match fact {
+    Ok(match *fact {
         Fact::Durable { server, zxid } => {
             let Some(host) = world.ensemble.hosts.get(server) else {
                 return Ok(false);
@@ -140,6 +140,16 @@ fn is_true(fact: Fact, world: &mut World) -> Result<bool, Violation> {
         Fact::Answered { client, count } => {
             let client = world.workload.clients.get(client);
             client.is_some_and(|client| client.answered >= count)
+        }
+        Fact::Sees {
+            client,
+            ref event,
+            count,
+        } => {
+            let playback = world.env.playback.as_ref();
+            playback
+                .and_then(|it| it.events.get(&(client, event.clone())))
+                .is_some_and(|seen| *seen >= count)
         }
     })
 }

@@ -490,6 +490,7 @@ impl Run {
             trace_hash: u128::from(machines.env.trace_hash()) << 64 | u128::from(self.events),
             events: self.events,
             sim_ms: machines.now() / 1_000,
+            violated_at: violation.and_then(|it| Some(it.offence?.time)),
             client_ops: self.clients.answered,
             txns: self.clients.answered,
             recovery_ms: None,

@@ -37,6 +37,7 @@ mod slips;
 pub use self::delay::TimedLine;
 pub use self::expected::ExpectedLine;
 pub use self::fact::Fact;
+pub(crate) use self::layout::parts;
 pub use self::layout::{escape_controls, without_comment};
 pub use self::machines::{drop_unknown_machines, unknown_machine};
 pub use self::mechanisms::Mechanisms;
@@ -94,6 +95,11 @@ impl Scenario {
     pub fn mutants(&self) -> impl Iterator<Item = &str> {
         let names = self.title.iter().filter_map(|it| it.strip_prefix(MUTANT));
         names.map(str::trim)
+    }
+
+    /// Whether it has the comment with which `shrink` begins a file.
+    fn is_from_the_shrinker(&self) -> bool {
+        self.title.iter().any(|it| it.starts_with("Found by "))
     }
 
     /// Adds a `# Mutant:` comment.

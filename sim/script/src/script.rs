@@ -2,7 +2,7 @@
 
 use crate::fault::Injection;
 use crate::options::{Options, Profile, Tracing};
-use crate::scenario::{StatedReply, escape_controls};
+use crate::scenario::{StatedReply, escape_controls, parts};
 use crate::settings::Settings;
 use client_core::ClientRequest;
 use sim_core::internal::{Micros, NoiseRules};
@@ -55,8 +55,7 @@ pub struct Line {
     pub text: String,
     /// Whether it ends with `if possible`, so that the action may be skipped.
     pub is_optional: bool,
-    /// Whether its request only prepares what the file checks, and so must find its znode and have
-    /// the right to use it.
+    /// Whether its request only prepares what the file checks, and so must not be refused.
     pub is_set_up: bool,
     /// What follows the `->` after a request.
     pub reply: Option<StatedReply>,
@@ -84,16 +83,25 @@ impl Line {
     /// Why this reply fails the scenario, unless an `expect` line states it.
     pub fn failed_set_up(&self, reply: &str) -> Option<String> {
         let Line { number, text, .. } = self;
-        let (error, _) = reply.strip_prefix("error ")?.split_once(':')?;
+        let errors = parts(reply).into_iter();
+        let mut errors =
+            errors.filter_map(|it| Some(it.strip_prefix("error ")?.split_once(':')?.0));
+        // The faults decide whether a connection is lost, and another part has caused a rollback.
+        let error = errors.find(|it| !matches!(*it, "ConnectionLoss" | "RolledBack"))?;
         let cure = match error {
             "NoNode" => "correct the path, or create the znode or its parent first",
             "NoAuth" => "correct the ACL, or `auth` first",
-            _ => return None,
+            _ => "correct the request",
         };
+        let stated = parts(reply)
+            .into_iter()
+            .map(|it| it.split_once(':').map_or(it, |it| it.0));
+        let stated = Vec::from_iter(stated).join(" ; ");
         self.is_set_up.then(|| {
             escape_controls(&format!(
                 "line {number} (`{text}`) failed with {error}, which the file does not state; \
-                 {cure}, or add `-> error {error}` if you mean it"
+                 {cure}, or add `-> {stated}` if you mean it. If it races with another, give both \
+                 replies with `or` between them"
             ))
         })
     }

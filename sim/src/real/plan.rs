@@ -188,7 +188,8 @@ impl Plan {
                 }),
                 What::Do(fault) => translator.operation(fault),
             };
-            anchored.extend(operation.map(|it| (line.fact, it, stretched(&line.line, slower))));
+            anchored
+                .extend(operation.map(|it| (line.fact.clone(), it, stretched(&line.line, slower))));
         }
         if !translator.refused.is_empty() {
             return Err(translator.refused);

@@ -95,7 +95,7 @@ mod tests {
         for rest in [
             " -> error",
             "\nexpect c1 get /a -> error NoNode",
-            "\nseed 1",
+            " if possible",
         ] {
             assert_eq!(failure(rest), None, "{rest}");
         }

@@ -175,6 +175,14 @@ impl LoadKind {
     pub const VALUE: &str = "/value";
     pub const LEAK: &str = "/leak";
 
+    /// Whether it sets watches.
+    pub fn watches(self) -> bool {
+        matches!(
+            self,
+            LoadKind::Listings | LoadKind::Subscriptions | LoadKind::Downloads | LoadKind::Watches
+        )
+    }
+
     /// Whether a load may write this znode.
     pub fn writes(path: &str) -> bool {
         let roots = [LoadKind::DIRECTORY, LoadKind::VALUE, LoadKind::LEAK];

@@ -5,10 +5,12 @@ use crate::names::{client_name, server_name};
 use crate::words::{Parsed, Words, invalid, numbered};
 use core::fmt;
 
-use zk_types::{Epoch, Zxid};
+use zk_types::{Epoch, ZnodePath, Zxid};
+
+const EVENT_KINDS: &str = "NodeCreated|NodeDeleted|NodeDataChanged|NodeChildrenChanged";
 
 /// Servers and clients count from 0.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fact {
     /// The server's disk holds the record, whatever happens to the process.
     Durable { server: usize, zxid: Zxid },
@@ -26,6 +28,13 @@ pub enum Fact {
     Connected(usize),
     /// The client has received replies to `count` requests.
     Answered { client: usize, count: u64 },
+    /// The client has had this watch event `count` times.
+    Sees {
+        client: usize,
+        /// As a transcript shows it: `sees NodeDeleted /lock`.
+        event: String,
+        count: u64,
+    },
 }
 
 impl Fact {
@@ -40,8 +49,17 @@ impl Fact {
                     client,
                     count: words.number("count")?,
                 }),
+                "sees" => Ok(Fact::Sees {
+                    client,
+                    event: event(words)?,
+                    count: if words.accept("times") {
+                        words.number("count")?
+                    } else {
+                        1
+                    },
+                }),
                 _ => invalid(format_args!(
-                    "a client is connected or answered, not `{what}`"
+                    "a client is connected or answered, or sees an event, not `{what}`"
                 )),
             };
         }
@@ -79,8 +97,26 @@ impl fmt::Display for Fact {
             Fact::Answered { client, count } => {
                 write!(f, "{} answered {count}", client_name(client))
             }
+            Fact::Sees {
+                client,
+                ref event,
+                count: 1,
+            } => write!(f, "{} {event}", client_name(client)),
+            Fact::Sees {
+                client,
+                ref event,
+                count,
+            } => write!(f, "{} {event} times {count}", client_name(client)),
         }
     }
+}
+
+fn event(words: &mut Words) -> Parsed<String> {
+    let (kind, path) = (words.word("a kind of event")?, words.word("a path")?);
+    if !EVENT_KINDS.split('|').any(|it| it == kind) || ZnodePath::validate(&path).is_err() {
+        return invalid(format_args!("expected `sees {EVENT_KINDS} PATH`"));
+    }
+    Ok(format!("sees {kind} {path}"))
 }
 
 /// Parses `epoch.counter`.

@@ -76,9 +76,13 @@ pub(super) fn split_once_unquoted<'t>(
 }
 
 /// The parts of a multi, or of its reply. Any other request or reply has one part.
-pub(super) fn parts(mut text: &str) -> Vec<&str> {
+pub(crate) fn parts(text: &str) -> Vec<&str> {
+    split_unquoted(text, " ; ")
+}
+
+pub(super) fn split_unquoted<'t>(mut text: &'t str, separator: &str) -> Vec<&'t str> {
     let mut parts = Vec::new();
-    while let Some((part, rest)) = split_once_unquoted(text, " ; ") {
+    while let Some((part, rest)) = split_once_unquoted(text, separator) {
         parts.push(part);
         text = rest;
     }

@@ -9,8 +9,7 @@ use crate::words::numbered;
 pub(super) fn check(scenario: &Scenario) -> Result<(), ReadError> {
     let knobs = &scenario.script.knobs;
     // Earlier releases left removed machines in the partitions of the files that they shrank.
-    let is_from_shrinker = |title: &String| title.starts_with("Found by ");
-    let is_shrunk = scenario.script.seed != 0 || scenario.title.iter().any(is_from_shrinker);
+    let is_shrunk = scenario.script.seed != 0 || scenario.is_from_the_shrinker();
     let in_actions = scenario.actions().into_iter().map(|(line, what)| {
         let unknown = match what {
             What::Ask { client, .. } => unknown(Machine::Client(client), knobs),
@@ -23,7 +22,7 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), ReadError> {
         (line.number, unknown)
     });
     let conditions = scenario.anchored.iter();
-    let in_conditions = conditions.map(|it| (it.line.number, unknown(subject(it.fact), knobs)));
+    let in_conditions = conditions.map(|it| (it.line.number, unknown(subject(&it.fact), knobs)));
     let first = in_conditions
         .chain(in_actions)
         .filter_map(|(line, unknown)| Some((line, unknown?)))
@@ -71,14 +70,16 @@ pub(super) fn unknown(machine: Machine, knobs: &Settings) -> Option<Machine> {
     is_unknown.then_some(machine)
 }
 
-fn subject(fact: Fact) -> Machine {
-    match fact {
+fn subject(fact: &Fact) -> Machine {
+    match *fact {
         Fact::Durable { server, .. }
         | Fact::Applied { server, .. }
         | Fact::Leads(server)
         | Fact::Follows(server)
         | Fact::Looks(server)
         | Fact::IsDown(server) => Machine::Server(server),
-        Fact::Connected(client) | Fact::Answered { client, .. } => Machine::Client(client),
+        Fact::Connected(client) | Fact::Answered { client, .. } | Fact::Sees { client, .. } => {
+            Machine::Client(client)
+        }
     }
 }

@@ -1,10 +1,10 @@
-//! The znodes that a scenario's requests can touch.
+//! The znodes that a scenario's requests can touch, and those that they watch.
 
 use super::layout::{first_word, parts};
 use super::{ExpectedLine, Scenario, What};
 use crate::fault::{Fault, LoadKind};
 use crate::script::Ask;
-use client_core::{ClientRequest, Create, CreateMode, MultiOp, MultiReadOp};
+use client_core::{AddWatchMode, ClientRequest, Create, CreateMode, MultiOp, MultiReadOp};
 
 /// Every tree has these.
 const BUILT_IN: [&str; 2] = ["/zookeeper/config", "/zookeeper/quota"];
@@ -55,6 +55,52 @@ pub(super) fn untouched(line: &ExpectedLine, scenario: &Scenario) -> Option<Stri
     let is_touched =
         |path: &str| named.iter().any(|it| it.touches(path)) || has_load && LoadKind::writes(path);
     shown_by(line).into_iter().find(|path| !is_touched(path))
+}
+
+/// Whether some line sets a watch of this client that covers `path`, or without one, any watch.
+pub(super) fn is_watched(client: usize, path: Option<&str>, scenario: &Scenario) -> bool {
+    scenario.actions().iter().any(|(_, what)| match what {
+        What::Ask {
+            client: own,
+            ask: Ask::Request(request),
+        } => *own == client && watches(request, path),
+        What::Do(Fault::Load {
+            first, last, kind, ..
+        }) => {
+            (*first..=*last).contains(&client)
+                && kind.watches()
+                && path.is_none_or(LoadKind::writes)
+        }
+        What::Ask { .. } | What::Do(_) => false,
+    })
+}
+
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "a scenario's other requests set no watch"
+)]
+fn watches(request: &ClientRequest, wanted: Option<&str>) -> bool {
+    match request {
+        ClientRequest::AddWatch {
+            path,
+            mode: AddWatchMode::PersistentRecursive,
+            ..
+        } => wanted.is_none_or(|it| Named::exactly(it).touches(path)),
+        ClientRequest::AddWatch { path, .. }
+        | ClientRequest::Exists {
+            path,
+            watch: Some(_),
+        }
+        | ClientRequest::GetData {
+            path,
+            watch: Some(_),
+        }
+        | ClientRequest::GetChildren {
+            path,
+            watch: Some(_),
+        } => wanted.is_none_or(|it| it == path),
+        _ => false,
+    }
 }
 
 fn shown_by(line: &ExpectedLine) -> Vec<String> {

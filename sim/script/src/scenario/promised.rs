@@ -76,11 +76,24 @@ fn impossible(line: &ExpectedLine, scenario: &Scenario) -> Option<String> {
                 .to_owned(),
         );
     }
-    let path = paths::untouched(line, scenario)?;
-    Some(format!(
-        "always holds, because no request touches {path}; correct the path, and give a \
-         sequential znode its ten digits"
-    ))
+    if let Some(path) = paths::untouched(line, scenario) {
+        return Some(format!(
+            "always holds, because no request touches {path}; correct the path, and give a \
+             sequential znode its ten digits"
+        ));
+    }
+    let (subject, rest) = first_word(text);
+    let client = numbered(subject, "c")
+        .ok()
+        .filter(|_| first_word(rest).0 == "sees")?;
+    let path = line.event_path();
+    (!paths::is_watched(client, path, scenario)).then(|| {
+        let path = path.unwrap_or("any path");
+        format!(
+            "always holds, because no line sets a watch of {subject} on {path}; correct the path, \
+             or add `watching` to a read"
+        )
+    })
 }
 
 pub(super) fn is_request(text: &str) -> bool {

@@ -11,7 +11,6 @@ use crate::options::Profile;
 use crate::script::{Ask, Line, Op, Script};
 use crate::settings::Settings;
 use crate::words::{Parsed, SyntaxError, Words, duration, invalid, numbered};
-use client_core::ClientRequest;
 use sim_core::internal::{Domain, NoiseRules, Rule};
 use std::collections::BTreeMap;
 
@@ -133,7 +132,7 @@ impl Scenario {
             "noise" => self.read_noise(rest),
             "seed" => self.read_seed(rest),
             "at" | "when" => {
-                let Some((trigger, action)) = rest.split_once(':') else {
+                let Some((trigger, action)) = split_at_colon(rest) else {
                     return invalid("expected a colon, and then a request or a fault");
                 };
                 let (what, line) = self.read_action_line(number, text, action)?;
@@ -167,7 +166,7 @@ impl Scenario {
         let (what, reply) = read_action(action)?;
         let mut is_set_up = false;
         if let What::Ask {
-            ask: Ask::Request(request),
+            ask: Ask::Request(_),
             ..
         } = &what
             && reply.is_none()
@@ -180,11 +179,7 @@ impl Scenario {
                 let what = what.to_owned();
                 self.warnings.push(ReadError { line: number, what });
             }
-            let is_multi = matches!(
-                request,
-                ClientRequest::Multi(_) | ClientRequest::MultiRead(_)
-            );
-            is_set_up = !is_multi && optional.is_none() && !self.has_seed;
+            is_set_up = optional.is_none() && !self.is_from_the_shrinker();
         }
         if let Some(what) = reply.as_ref().and_then(StatedReply::warning) {
             self.warnings.push(ReadError { line: number, what });
@@ -303,6 +298,13 @@ impl Scenario {
         (self.expect_line.number, self.expect_line.text) = (number, text.to_owned());
         Ok(())
     }
+}
+
+/// Separates a time or a condition from its action. An event's path may have colons of its own.
+fn split_at_colon(text: &str) -> Option<(&str, &str)> {
+    let (trigger, action) = text.split_once(':')?;
+    let after_path = text.split_once(": ").filter(|_| trigger.contains(" sees "));
+    after_path.or(Some((trigger, action)))
 }
 
 /// What a line sets, if a later line can override that.

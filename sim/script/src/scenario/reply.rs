@@ -1,6 +1,6 @@
 //! The reply that a request states, and the names of errors in replies.
 
-use super::layout::{begins_with, parts, with_single_spaces};
+use super::layout::{begins_with, parts, split_unquoted, with_single_spaces};
 use crate::words::{Parsed, Time, Word, Words, duration, invalid};
 use client_core::{ClientError, PartError};
 use core::fmt;
@@ -9,7 +9,8 @@ use zk_types::ErrorCode;
 
 const NO_REPLY: &str = "no reply";
 
-/// The beginning of the reply that a request must get in time, or `no reply`.
+/// The beginning of the reply that a request must get in time, or `no reply`. It may have
+/// several, with `or` between them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StatedReply {
     pub(super) text: String,
@@ -41,10 +42,16 @@ impl StatedReply {
 
     /// `reply` is the transcript's text after `-> `, or `None` if none came in time.
     pub fn matches(&self, reply: Option<&str>) -> bool {
-        match reply {
-            Some(reply) => reply_begins_with(&with_single_spaces(reply), &self.text),
-            None => self.text == NO_REPLY,
+        // A path or a list may have an `or` of its own, so the whole text counts too.
+        let mut stated = self.alternatives().into_iter().chain([&*self.text]);
+        match reply.map(with_single_spaces) {
+            Some(reply) => stated.any(|it| reply_begins_with(&reply, it)),
+            None => stated.any(|it| it == NO_REPLY),
         }
+    }
+
+    fn alternatives(&self) -> Vec<&str> {
+        split_unquoted(&self.text, " or ")
     }
 }
 

@@ -58,7 +58,8 @@ fn line_slip(line: &ExpectedLine, above: &[ExpectedLine]) -> Option<&'static str
 }
 
 fn reply_slip(reply: &str) -> Option<&'static str> {
-    let is_open = |part: &&str| part.starts_with('[') && !part.ends_with(']');
+    let is_open =
+        |part: &&str| part.starts_with('[') && !part.ends_with(']') && !part.contains("] or ");
     (parts(reply).iter().any(is_open))
         .then_some("has only the beginning of a list; write all its names, and end it with `]`")
 }

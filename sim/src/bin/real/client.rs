@@ -2,7 +2,7 @@
 
 use client_core::{
     Auth, Client, ClientConfig, ClientRequest, ConnectionState, End, EventKind, Input, Output,
-    Roster, Ticket, Unreachable, WatchedEvent,
+    Roster, Ticket, Unreachable,
 };
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
@@ -44,7 +44,8 @@ impl Capture {
 pub(crate) enum ClientEvent {
     /// What follows the client's name in the transcript.
     Text(String),
-    Watch(WatchedEvent),
+    /// A watch event, as a transcript shows it.
+    Watch(String),
 }
 
 pub(crate) struct RealClient {
@@ -70,6 +71,8 @@ pub(crate) struct RealClient {
     pub(crate) requests: BTreeMap<Ticket, SentRequest>,
     /// Requests that a server answered.
     pub(crate) answered: u64,
+    /// How often it has had each watch event.
+    pub(crate) seen: BTreeMap<String, u64>,
     paused_until: Micros,
     new_session_at: Option<Micros>,
     generation: u8,
@@ -95,6 +98,7 @@ impl RealClient {
             pending: 0,
             requests: BTreeMap::new(),
             answered: 0,
+            seen: BTreeMap::new(),
             paused_until: 0,
             new_session_at: None,
             generation: 0,
@@ -324,7 +328,9 @@ impl RealClient {
                     }
                 }
                 Output::Event { event, .. } if event.kind != EventKind::None => {
-                    self.events.push(ClientEvent::Watch(event));
+                    let text = format!("sees {:?} {}", event.kind, event.path);
+                    *self.seen.entry(text.clone()).or_default() += 1;
+                    self.events.push(ClientEvent::Watch(text));
                 }
                 Output::Event { .. } | Output::WatchEnded { .. } => {}
             }

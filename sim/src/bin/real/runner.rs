@@ -274,6 +274,14 @@ impl Runner {
             Fact::IsDown(server) => !self.is_running[server],
             Fact::Connected(client) => self.clients[client].is_connected(),
             Fact::Answered { client, count } => self.clients[client].answered >= count,
+            Fact::Sees {
+                client,
+                ref event,
+                count,
+            } => self.clients[client]
+                .seen
+                .get(event)
+                .is_some_and(|seen| *seen >= count),
         })
     }
 
@@ -414,9 +422,8 @@ impl Runner {
         for index in 0..self.plan.clients {
             for event in std::mem::take(&mut self.clients[index].events) {
                 let text = match event {
-                    ClientEvent::Text(text) => text,
                     ClientEvent::Watch(_) if !self.shows_watch_events => continue,
-                    ClientEvent::Watch(event) => format!("sees {:?} {}", event.kind, event.path),
+                    ClientEvent::Text(text) | ClientEvent::Watch(text) => text,
                 };
                 self.log(&format!("c{} {text}", index + 1));
             }

@@ -190,7 +190,11 @@ fn shrink_and_print(shrinking: &ShrinkOptions) -> Result<ExitCode, String> {
     let started = now();
     let until = started + Duration::from_secs(shrinking.seconds);
     let options = shrinking.variation.runs(shrinking.profile)(shrinking.seed);
-    let has_time_left = &mut || now() < until;
+    let mut has_run_out = false;
+    let has_time_left = &mut || {
+        has_run_out = now() >= until;
+        !has_run_out
+    };
     let shrunk = match &shrinking.mutant {
         Some(mutant) => sim::shrink_with_mutant(mutant, &options, has_time_left),
         None => sim::shrink(sim::record(&options).1, has_time_left, &mut |_| true),
@@ -231,5 +235,11 @@ fn shrink_and_print(shrinking: &ShrinkOptions) -> Result<ExitCode, String> {
         shrunk.tries,
         started.elapsed().as_millis()
     );
+    if has_run_out {
+        println!(
+            "The time of {} s ran out, so this may not be minimal; allow more with `--seconds N`",
+            shrinking.seconds
+        );
+    }
     Ok(exit(shrunk.report.verdict))
 }

@@ -167,9 +167,14 @@ impl SimClient {
                         let path = is_node_event.then(|| event.path.clone());
                         recorder.fired(self.node, path, event.zxid.map(|zxid| zxid.0), words);
                     });
-                    if is_node_event && cx.playback.is_some() && !self.is_internal(&event, cx) {
+                    if is_node_event
+                        && cx.playback.is_some()
+                        && !self.is_internal(&event, cx)
+                        && let Some(playback) = &mut cx.playback
+                    {
                         let text = format!("sees {:?} {}", event.kind, event.path);
-                        cx.notes.transcript.add(now, &self.name(), text);
+                        cx.notes.transcript.add(now, &self.name(), &text);
+                        *playback.events.entry((self.index, text)).or_default() += 1;
                     }
                     if let Some(recipe) = &mut self.recipe {
                         for ticket in &watchers {
