@@ -81,6 +81,9 @@ pub struct RestoreArguments {
     /// Accept an Apache ZooKeeper snapshot, although it may hold part of a multi
     #[arg(long)]
     pub(crate) accept_fuzzy_snapshot: bool,
+    /// Restore in several transactions although clients are connected, which see it half done
+    #[arg(long)]
+    pub(crate) ignore_sessions: bool,
     /// Do not ask before deleting znodes; only a terminal is ever asked
     #[arg(short, long)]
     pub(crate) yes: bool,

@@ -177,6 +177,10 @@ impl Command<'_> {
             ("path", path),
             ("to", to),
             ("dry_run", is_dry_run.then_some("true")),
+            (
+                "check_sessions",
+                (!self.arguments.ignore_sessions).then_some("true"),
+            ),
             ("progress", Some("true")),
         ];
         let given = parameters

@@ -3,9 +3,10 @@
 use crate::cli::RefoundArguments;
 use crate::outcome::ServeError;
 use crate::serve::{Configured, configure};
-use shell_std::{DataDirectories, DirectoryError, DiskError, FileDisk, ServerId, WhenMissing};
+use shell_core::Clock;
+use shell_std::{DataDirectories, DirectoryError, FileDisk, WhenMissing};
 use vivarium_log::Log;
-use wal::{RefoundError, Wal};
+use wal::{Losses, RefoundError};
 
 /// A restore skips fewer epochs than `refound`, and cannot tell that one came after its backup.
 const TAKE_A_BACKUP: &str = "take a new backup once the ensemble serves: restoring an earlier one on empty servers would make zxids go back";
@@ -23,7 +24,7 @@ pub fn refound(arguments: &RefoundArguments, log: Log) -> Result<(), ServeError>
     let me = config.replica.me;
     let others = config.servers.iter().filter(|line| line.id != me);
     let others: Vec<String> = others.map(|line| line.id.to_string()).collect();
-    on_disk(&configured, log, Wal::refound)?;
+    on_disk(&configured, log, Losses::Refused)?;
     if others.is_empty() {
         log.info(format_args!(
             "server {me} can now serve its data alone, because {} lists no other server; keep its former peers \
@@ -44,7 +45,7 @@ pub fn refound(arguments: &RefoundArguments, log: Log) -> Result<(), ServeError>
 
 /// Prepares the data of a server that has lost its vote or its history id.
 fn refound_with_losses(configured: &Configured, log: Log) -> Result<(), ServeError> {
-    on_disk(configured, log, Wal::refound_with_losses)?;
+    on_disk(configured, log, Losses::Accepted)?;
     log.warn(
         "this server can begin a new ensemble with what it has, which may be little or nothing: start it, and any \
          other listed server with empty data directories; then check the tree, and restore a backup if writes are \
@@ -62,11 +63,7 @@ fn load(arguments: &RefoundArguments, log: Log) -> Result<Configured, ServeError
     Ok(configured)
 }
 
-fn on_disk(
-    configured: &Configured,
-    log: Log,
-    refound: fn(&mut FileDisk, ServerId) -> Result<(), RefoundError<DiskError>>,
-) -> Result<(), ServeError> {
+fn on_disk(configured: &Configured, log: Log, losses: Losses) -> Result<(), ServeError> {
     let (config, me) = (&configured.server, configured.server.replica.me);
     ops_core::refound::check(&configured.members, me)
         .map_err(|error| ServeError::Arguments(error.to_string()))?;
@@ -79,6 +76,6 @@ fn on_disk(
         opened => opened?,
     };
     let mut disk = FileDisk::new(directories);
-    let refounded = refound(&mut disk, me);
+    let refounded = replica::refound(&mut disk, me, losses, Clock::start().wall());
     Ok(refounded.map_err(|error| error.with_paths(&|file| disk.display(file)))?)
 }

@@ -21,6 +21,7 @@ impl Tree {
         txn: &'t Txn,
         changed: &mut dyn FnMut(Change<'_>),
     ) -> Applied<'t> {
+        self.last_time = Some(header.time);
         match txn {
             Txn::Create(txn) => self.create(header, txn, changed),
             Txn::Delete { path } | Txn::DeleteContainer { path } => {

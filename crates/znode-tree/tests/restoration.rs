@@ -37,13 +37,18 @@ fn nodes(tree: &Tree) -> BTreeMap<String, Restored> {
     nodes
 }
 
-/// Compares a tree with a backup. Nodes that already existed may have a higher `cversion`.
+/// Compares a tree with a backup. Nodes that already existed may have higher versions.
 fn assert_matches_backup(tree: &Tree, backup: &BTreeMap<String, Restored>) {
     let mut restored = nodes(tree);
     for (path, node) in &mut restored {
-        let expected = backup[path].cversion;
-        assert!(node.cversion >= expected, "{path}");
-        node.cversion = expected;
+        let expected = &backup[path];
+        for (found, least) in [
+            (&mut node.version, expected.version),
+            (&mut node.aversion, expected.aversion),
+            (&mut node.cversion, expected.cversion),
+        ] {
+            assert!(std::mem::replace(found, least) >= least, "{path}");
+        }
     }
     assert_eq!(restored, *backup);
 }
@@ -492,4 +497,53 @@ fn a_subtree_that_is_deleted_during_the_comparison_is_restored() {
     let steps = steps_of(&mut restoration, &server);
     apply(&mut server, &steps).unwrap();
     assert_eq!(nodes(&server.tree)["/a/b"], nodes(&backup)["/a/b"]);
+}
+
+#[test]
+fn the_versions_of_an_existing_znode_never_go_back() {
+    let backup = populated().tree;
+    let versions = |server: &Server, path: &str| {
+        let stat = server.tree.stat(path).unwrap();
+        (stat.version, stat.aversion)
+    };
+    let mut server = populated();
+    server.write(&set("/a/b", "three", -1)).unwrap();
+    let close = Op::SetAcl {
+        path: Some("/locks".into()),
+        acl: raw(&[acl(31, "digest", "u:h")]),
+        version: -1,
+    };
+    server.write(&close).unwrap();
+    restore(&mut server, &backup, "/", usize::MAX);
+    assert_eq!(
+        [versions(&server, "/a/b"), versions(&server, "/locks")],
+        [(4, 0), (0, 2)]
+    );
+    assert_eq!(restore(&mut server, &backup, "/", 1), 0);
+
+    // The backup's version is the higher one, or the znode is missing.
+    let mut server = Server::new();
+    server.make("/a");
+    server.make("/a/b");
+    restore(&mut server, &backup, "/", usize::MAX);
+    assert_eq!(
+        [versions(&server, "/a/b"), versions(&server, "/a/b/c")],
+        [(2, 0), (0, 1)]
+    );
+}
+
+#[test]
+fn a_snapshot_has_the_time_of_its_last_transaction() {
+    let mut tree = populated().tree;
+    let mut loader = znode_tree::Loader::new(znode_tree::TreeConfig::new([3, 4]));
+    tree.begin_snapshot();
+    while let Some(chunk) = tree.snapshot_chunk(100) {
+        loader.push(&chunk).unwrap();
+    }
+    let loaded = loader.finish().unwrap();
+    assert!(tree.last_time().is_some());
+    assert_eq!(
+        (loaded.last_time(), loaded.acl_count()),
+        (tree.last_time(), tree.acl_count())
+    );
 }

@@ -18,10 +18,12 @@ use crate::environment::Environment;
 use crate::event::Event;
 use crate::handle::Handle;
 use crate::nemesis::weighted_index;
+use sim_core::internal::START_WALL_MS;
 use sim_core::internal::{Micros, Rng, SocketEvent};
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use zk_types::ServerId;
+use zk_types::WallTime;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Operator {
@@ -144,6 +146,11 @@ impl Operator {
 
 fn id_of(server: usize) -> ServerId {
     ServerId(u64::try_from(server + 1).expect("few servers"))
+}
+
+/// The operator's machine has the right time.
+fn true_wall(now: Micros) -> WallTime {
+    WallTime(START_WALL_MS + i64::try_from(now / 1_000).expect("runs are short"))
 }
 
 /// Adds a line to the run's event log and to its trace hash.

@@ -16,6 +16,7 @@ fn started() -> Restore {
         Instant::ZERO,
         Restoration::new(backup, "/").unwrap(),
         limits,
+        Circumstances::default(),
     );
     assert_eq!(restore.poll_output(), Some(Output::Submit(Vec::new())));
     restore
@@ -106,7 +107,12 @@ fn a_restore_fails_if_the_leader_refuses_to_skip_epochs() {
     let mut backup = empty();
     backup.advance(Zxid(7));
     let restoration = Restoration::new(backup, "/").unwrap();
-    let mut restore = Restore::new(Instant::ZERO, restoration, Limits::default());
+    let mut restore = Restore::new(
+        Instant::ZERO,
+        restoration,
+        Limits::default(),
+        Circumstances::default(),
+    );
     assert_eq!(restore.poll_output(), Some(Output::Submit(Vec::new())));
     let skip = Output::Submit(Vec::from([RestoreStep::ContinueAfter(Zxid(7))]));
     assert_eq!(feed(&mut restore, Input::Applied), skip);
@@ -144,31 +150,41 @@ fn a_restore_that_leaves_no_room_for_its_marker_is_refused() {
     }
 }
 
-#[test]
-fn only_the_first_batch_is_large() {
-    let mut backup = empty();
-    for count in 1..=8 {
-        let header = TxnHeader::new(SessionId(1), Zxid(count), WallTime(1));
+/// Znodes of a kilobyte each, which were created at time 1.
+fn znodes(count: u64) -> Tree {
+    let mut tree = empty();
+    for number in 1..=count {
+        let header = TxnHeader::new(SessionId(1), Zxid(number), WallTime(1));
         let create = Txn::Create(CreateTxn {
-            path: format!("/{count}").into(),
+            path: format!("/{number}").into(),
             data: Some([0; 1_000].into()),
             acl: Acl::open().to_vec(),
             kind: NodeKind::Persistent,
             parent_cversion: -1,
             with_stat: false,
         });
-        backup.apply(&header, &create, &mut |_| {});
+        tree.apply(&header, &create, &mut |_| {});
     }
-    let limits = Limits {
+    tree
+}
+
+fn small_batches() -> Limits {
+    Limits {
         batch_bytes: 4_000,
         later_batch_bytes: 2_000,
         znodes_per_read: 1,
         ..Limits::default()
-    };
+    }
+}
+
+#[test]
+fn only_the_first_batch_is_large() {
+    let (backup, limits) = (znodes(8), small_batches());
     let mut restore = Restore::new(
         Instant::ZERO,
         Restoration::new(backup, "/").unwrap(),
         limits,
+        Circumstances::default(),
     );
     let mut values = Vec::new();
     while let Output::Submit(steps) = feed(&mut restore, Input::Applied) {
@@ -176,4 +192,120 @@ fn only_the_first_batch_is_large() {
     }
     values.retain(|count| *count > 0);
     assert_eq!(values, [4, 2, 2]);
+}
+
+/// The first batch after the empty one, or the reason why there is none.
+fn first_batch(
+    restoration: Restoration,
+    live: &Tree,
+    circumstances: Circumstances,
+) -> Result<Vec<RestoreStep>, String> {
+    let mut restore = Restore::new(Instant::ZERO, restoration, small_batches(), circumstances);
+    restore.handle(Instant::ZERO, Input::Applied);
+    for _ in 0..1_000 {
+        match restore.poll_output().unwrap() {
+            Output::ReadTree { .. } => restore.handle(Instant::ZERO, Input::Tree(live)),
+            Output::Submit(steps) => return Ok(steps),
+            output @ Output::Finished(_) => return Err(message(output)),
+        }
+    }
+    panic!("the comparison never ends")
+}
+
+#[test]
+fn sessions_prevent_only_a_restore_that_they_would_see_half_done() {
+    let beside_clients = |restoration, live: &Tree| {
+        let sessions = (0xa0..0xac).map(SessionId).collect();
+        first_batch(
+            restoration,
+            live,
+            Circumstances {
+                sessions,
+                ..Circumstances::default()
+            },
+        )
+    };
+    let large = || Restoration::new(znodes(8), "/").unwrap();
+    let refusal = beside_clients(large(), &empty()).unwrap_err();
+    for words in [
+        "0xa0, 0xa1",
+        "and 2 more",
+        "--ignore-sessions",
+        "nothing was changed",
+    ] {
+        assert!(refusal.contains(words), "{refusal}");
+    }
+    assert!(beside_clients(large().to("/1").unwrap(), &znodes(1)).is_err());
+
+    let mut unfinished = empty();
+    let header = TxnHeader::new(SessionId::NONE, Zxid(1), WallTime(1));
+    let marking = unfinished
+        .prepare_restoration(&header, &large().marking())
+        .unwrap();
+    unfinished.apply(&header, &marking, &mut |_| {});
+    for (restoration, live) in [
+        (large(), znodes(7)),
+        (large().to("/copy").unwrap(), empty()),
+        (large(), unfinished),
+    ] {
+        beside_clients(restoration, &live).unwrap();
+    }
+}
+
+#[test]
+fn a_later_restore_onto_empty_servers_skips_more_epochs() {
+    let skipped = |live: &Tree, minutes: i64| {
+        let wall = WallTime(1 + minutes * 60_000);
+        let circumstances = Circumstances {
+            wall,
+            ..Circumstances::default()
+        };
+        let steps = first_batch(
+            Restoration::new(znodes(2), "/").unwrap(),
+            live,
+            circumstances,
+        )?;
+        let [RestoreStep::ContinueAfter(zxid)] = steps[..] else {
+            panic!("{steps:?}")
+        };
+        Ok::<_, String>(zxid.epoch().0)
+    };
+    assert_eq!(
+        [-1, 0, 10].map(|it| skipped(&empty(), it)),
+        [Ok(0), Ok(0), Ok(30)]
+    );
+    assert!(
+        skipped(&empty(), -60)
+            .unwrap_err()
+            .contains("dated 60 minutes ahead")
+    );
+    // An ensemble that has its data, and one that this backup was restored to before.
+    let mut restored = empty();
+    restored.advance(Zxid::new(Epoch(10_001), 0));
+    assert_eq!(
+        [znodes(1), restored].map(|it| skipped(&it, 10)),
+        [Ok(0), Ok(0)]
+    );
+}
+
+#[cfg(mutants)]
+#[test]
+fn mutants_are_killed() {
+    extern crate std;
+    for (mutant, test) in [
+        (
+            "restore-ignores-sessions",
+            sessions_prevent_only_a_restore_that_they_would_see_half_done as fn(),
+        ),
+        (
+            "recovery-ignores-the-age",
+            a_later_restore_onto_empty_servers_skips_more_epochs,
+        ),
+    ] {
+        zk_types::activate_mutant(mutant);
+        let outcome = std::panic::catch_unwind(test);
+        zk_types::activate_mutant("");
+        assert!(outcome.is_err(), "{mutant} survives");
+        std::println!("{mutant}: killed");
+    }
 }

@@ -8,7 +8,7 @@ use crate::http::{Body, Request, Response};
 use crate::server_handle::ServerHandle;
 use apache_convert::{NO_BACKUP, spool_backup};
 use hyper::body::{Buf, Bytes};
-use ops_core::restore::{Failure, Input, Limits, Output, Progress, Restore};
+use ops_core::restore::{Circumstances, Failure, Input, Limits, Output, Progress, Restore};
 use replica::io::RestoreError;
 use replica::{Replica, Restoration, RestoreCounts};
 use shell_core::Clock;
@@ -28,11 +28,12 @@ struct Job {
     zxid: Zxid,
     limits: Limits,
     is_dry_run: bool,
+    checks_sessions: bool,
     _guard: OwnedMutexGuard<()>,
 }
 
-/// Receives a backup and restores it. The query parameters are `path`, `to`, `dry_run` and
-/// `progress`. With `progress=true`, status 200 is sent before the restore starts, then
+/// Receives a backup and restores it. The query parameters are `path`, `to`, `dry_run`,
+/// `check_sessions` and `progress`. With `progress=true`, status 200 is sent before the restore starts, then
 /// `{done, total}` objects, and then the result.
 pub(super) async fn answer(
     admin: &Admin,
@@ -82,11 +83,11 @@ async fn prepare(
         return Err(invalid(&format!("{path} is not a valid znode path")));
     }
     operation.path = Some(to.as_ref().unwrap_or(&subtree).clone());
-    let is_dry_run = match request.parameter("dry_run") {
-        None | Some("false") => false,
-        Some("true") => true,
-        Some(_) => return Err(invalid("dry_run must be true or false")),
+    let flag = |name: &str| {
+        let value = request.parameter(name).map_or(Ok(false), str::parse);
+        value.map_err(|_| invalid(&format!("{name} must be true or false")))
     };
+    let (is_dry_run, checks_sessions) = (flag("dry_run")?, flag("check_sessions")?);
     if is_dry_run {
         operation.name = "restoreDryRun";
     }
@@ -130,6 +131,7 @@ async fn prepare(
             restoration,
             limits: Limits::for_memory(memory.smallest_limit),
             is_dry_run,
+            checks_sessions,
             _guard: guard,
         })
     });
@@ -155,14 +157,25 @@ impl Job {
         chunks: Option<&ChunkSender>,
     ) -> (u16, Fields) {
         operation.log_start(format_args!("the backup ends at zxid {}", self.zxid));
-        let start = if self.is_dry_run {
-            Restore::dry_run
-        } else {
-            Restore::new
-        };
         let clock = Clock::start();
         let began = clock.now();
-        let machine = start(began, self.restoration, self.limits);
+        let machine = if self.is_dry_run {
+            Restore::dry_run(began, self.restoration, self.limits)
+        } else {
+            let open = |it: &Replica| it.sessions().iter().map(|(id, _)| id).collect();
+            let sessions = match self.checks_sessions {
+                // If the server does not answer, the restore fails at its first step.
+                true => server.query_privileged(open).await.unwrap_or_default(),
+                false => Vec::new(),
+            };
+            let wall = clock.wall();
+            Restore::new(
+                began,
+                self.restoration,
+                self.limits,
+                Circumstances { wall, sessions },
+            )
+        };
         let command = field("command", "restore");
         let outcome = drive_restore(server, machine, clock, chunks).await;
         if !self.is_dry_run {

@@ -11,6 +11,7 @@ use crate::wal::Opened;
 use crate::{Disk, File, Repair, Wal, WalConfig};
 use alloc::string::String;
 use core::fmt;
+use core::time::Duration;
 use zk_types::{Epoch, Promise, ServerId, Standing};
 
 /// Why a server's data cannot bootstrap an ensemble.
@@ -77,9 +78,11 @@ pub(crate) fn is_new<D: Disk>(disk: &mut D, me: ServerId) -> Result<bool, Recove
 }
 
 /// Whether the operator wants to go on with data that may lack acknowledged records.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Losses {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Losses {
+    /// As [`Wal::refound`].
     Refused,
+    /// As [`Wal::refound_with_losses`].
     Accepted,
 }
 
@@ -88,6 +91,7 @@ pub(super) fn refound<D: Disk>(
     disk: &mut D,
     me: ServerId,
     losses: Losses,
+    age: Duration,
 ) -> Result<(), RefoundError<D::Error>> {
     let is_standalone = Wal::claim(disk, me)?;
     let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
@@ -96,7 +100,7 @@ pub(super) fn refound<D: Disk>(
         Owner::Nobody | Owner::Unknown { .. } => me,
     };
     let (opened, found) = recover_intact(disk, server, losses)?;
-    let promise = later_promise(found.promise.accepted, Standing::Fresh);
+    let promise = later_promise(found.promise.accepted, age, Standing::Fresh);
     // Another member's data counts as standalone data from here on, which any id may claim. As this
     // server's own data, it would make the server a member if the old ensemble still exists:
     // 1. A and B commit a write. B then gets C's directory, which lacks the write.
@@ -119,11 +123,8 @@ pub(super) fn refound<D: Disk>(
 }
 
 /// A promise far beyond `epoch`, later than any epoch that other servers can have accepted.
-fn later_promise(epoch: Epoch, standing: Standing) -> Promise {
-    let accepted = epoch
-        .0
-        .checked_add(Promise::EPOCHS_SKIPPED)
-        .map_or(epoch, Epoch);
+fn later_promise(epoch: Epoch, age: Duration, standing: Standing) -> Promise {
+    let accepted = epoch.after_recovery(Promise::EPOCHS_SKIPPED, age);
     Promise { accepted, standing }
 }
 
@@ -135,7 +136,7 @@ pub(super) fn replace_lost_promise<D: Disk>(
     last_epoch: Epoch,
     standing: Standing,
 ) -> Result<(u64, Promise), RecoveryError<D::Error>> {
-    let promise = later_promise(last_epoch, standing);
+    let promise = later_promise(last_epoch, Duration::ZERO, standing);
     let kind = promise::kind(storage_id);
     let file = names::promise();
     let payload = promise::encode(promise);

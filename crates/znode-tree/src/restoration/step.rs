@@ -48,6 +48,10 @@ impl RestoredNode {
 }
 
 impl RestoreStep {
+    /// How many epochs [`RestoreStep::ContinueAfter`] skips: more than the lost ensemble can have
+    /// begun after its backup. `refound` must skip more.
+    pub const EPOCHS_SKIPPED: u32 = 10_000;
+
     /// The step that makes an empty, persistent node.
     pub(super) fn empty(path: &str, acl: &[Acl]) -> RestoreStep {
         RestoreStep::Put(RestoredNode {

@@ -2,13 +2,13 @@
 //! with it.
 
 use super::backup_oracle;
-use super::{Operator, note};
+use super::{Operator, note, true_wall};
 use crate::environment::Effect;
 use crate::handle::Handle;
 use crate::host::Host;
 use crate::operator::backup_oracle::RestorePlan;
 use client_core::ClientRequest;
-use ops_core::restore::{Input, Limits, Output, Restore};
+use ops_core::restore::{Circumstances, Input, Limits, Output, Restore};
 use replica::StoredState;
 use replica::io::RestoreError;
 use sim_core::internal::Micros;
@@ -158,12 +158,19 @@ impl Operator {
             let sessions = memory.data - replica.tree().memory_bytes();
             restoration.limit_memory(limit.saturating_sub(sessions));
         }
+        // The operator passes `--ignore-sessions` most of the time, because clients are always there.
+        let checks_sessions = cx.env.injects_faults() && self.rng.percent(25);
+        let sessions = replica.sessions().iter().filter(|_| checks_sessions);
+        let circumstances = Circumstances {
+            wall: true_wall(cx.env.queue.now()),
+            sessions: sessions.map(|(id, _)| id).collect(),
+        };
         let (subtree, target, name) = (&plan.subtree, &plan.target, server_name(server));
         note(format!("restores {subtree} to {target} at {name}"), cx.env);
         self.backups.restores.push(Run {
             plan,
             process: cx.ensemble.hosts[server].process,
-            machine: Restore::new(now, restoration, limits),
+            machine: Restore::new(now, restoration, limits, circumstances),
             before: Rc::new((replica.tree().clone(), memory.data)),
             reads_at: None,
         });
@@ -323,6 +330,7 @@ impl Operator {
                     }
                     note(format!("has restored {}", run.plan.subtree), cx.env);
                     let tree = cx.ensemble.hosts[server].replica().expect("it runs").tree();
+                    run.plan.check_versions(&run.before.0, tree)?;
                     return run.plan.check_completed(tree, &cx.ensemble.oracles.ledger);
                 }
                 Some(Output::Finished(Err(failure))) => {
@@ -340,6 +348,7 @@ impl Operator {
                         tree,
                         *bytes,
                         &cx.ensemble.oracles.ledger,
+                        now,
                     )?;
                     self.abandon_restore(run.plan, &failure.to_string(), cx);
                     // Repeating does not help: that znode stays as long as its session, and nobody

@@ -16,7 +16,7 @@ use sim_script::bound::Bound;
 use sim_script::names::server_name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
-use zk_types::{Identity, Instant, RecordBody, SessionId, Stat, Zxid};
+use zk_types::{Acl, Bytes, Identity, Instant, RecordBody, SessionId, Stat, Zxid};
 use znode_tree::Tree;
 
 const MARKERS: &str = "/zookeeper/restoring";
@@ -122,8 +122,8 @@ impl RestorePlan {
                 (None, Some(_)) if is_disturbed(path) => {}
                 (None, Some(_)) => return violation(path, "still exists"),
                 (Some(_), None) => return violation(path, "is missing"),
-                (Some(_), Some(_)) if contents(live, path) != contents(&self.backup, &source) => {
-                    return violation(path, "has other data, another ACL or another version");
+                (Some(_), Some(_)) if differs(live, path, &self.backup, &source) => {
+                    return violation(path, "has other data, another ACL or a lower version");
                 }
                 (Some(_), Some(_)) if !is_disturbed(path) && reuses_names(&source, path) => {
                     let (wanted, found) = (before[&source], after[path]);
@@ -148,6 +148,24 @@ impl RestorePlan {
                     path,
                     "was created again, and will hand out sequential names again",
                 );
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that no version has gone back, or stands for two contents.
+    pub(super) fn check_versions(&self, before: &Tree, live: &Tree) -> Result<(), Violation> {
+        let czxid = |tree: &Tree, path| tree.stat(path).map(|it| it.czxid);
+        for path in &paths_below(live, &self.target) {
+            if is_server_managed(path) || czxid(before, path) != czxid(live, path) {
+                continue;
+            }
+            Rule::RestoredVersions.checked();
+            for (old, new) in parts(before, path).iter().zip(&parts(live, path)) {
+                if old != new && !is_later(new.1, old.1) {
+                    let what = format!("takes {path} from version {} to {}", old.1, new.1);
+                    return Err(self.violation(Rule::RestoredVersions, &what));
+                }
             }
         }
         Ok(())
@@ -216,7 +234,7 @@ impl RestorePlan {
                 (Some(_), None) => created += 1,
                 (Some(_), Some(_)) if is_server_managed(path) => {}
                 (Some(_), Some(_)) => {
-                    changed += usize::from(contents(live, path) != contents(&self.backup, &source));
+                    changed += usize::from(differs(live, path, &self.backup, &source));
                 }
                 (None, Some(_)) => deleted += usize::from(!paths.iter().any(is_pinning)),
                 (None, None) => {}
@@ -406,15 +424,38 @@ fn is_ephemeral(tree: &Tree, path: &str) -> bool {
         .is_some_and(|stat| stat.ephemeral_owner != SessionId::NONE)
 }
 
-/// The parts of a znode that a restore must reproduce.
-fn contents<'t>(tree: &'t Tree, path: &str) -> impl PartialEq + use<'t> {
+/// Whether a restore has to change the live znode. Versions never go back.
+fn differs(live: &Tree, path: &str, backup: &Tree, source: &str) -> bool {
+    let (found, wanted) = (parts(live, path), parts(backup, source));
+    let is_same =
+        |(found, wanted): (&Part, &Part)| found.0 == wanted.0 && !is_later(wanted.1, found.1);
+    !found.iter().zip(&wanted).all(is_same)
+}
+
+#[derive(PartialEq)]
+enum Content {
+    Data(Option<Bytes>),
+    Acl(Vec<Acl>),
+}
+
+/// A content with its version.
+type Part = (Content, i32);
+
+fn parts(tree: &Tree, path: &str) -> [Part; 2] {
     let super_user = [Identity {
         scheme: "super".to_owned(),
         id: String::new(),
     }];
-    let data = tree.get_data(path, &super_user).ok();
-    let data = data.map(|(data, stat)| (data.cloned(), stat.version, stat.aversion));
-    (data, tree.acl_of(path).map(|acl| acl.to_vec()))
+    let (data, stat) = tree.get_data(path, &super_user).expect("the znode exists");
+    let acl = tree.acl_of(path).expect("the znode exists").to_vec();
+    [
+        (Content::Data(data.cloned()), stat.version),
+        (Content::Acl(acl), stat.aversion),
+    ]
+}
+
+fn is_later(version: i32, other: i32) -> bool {
+    version.wrapping_sub(other) > 0
 }
 
 /// How many children each znode has ever had. A `Stat` loses the highest bit of that number.

@@ -1,6 +1,6 @@
 //! `vivarium refound`: after the loss of a majority, one server's data starts a new ensemble.
 
-use super::{Operator, id_of, note};
+use super::{Operator, id_of, note, true_wall};
 use crate::environment::Effect;
 use crate::handle::Handle;
 use crate::host::Host;
@@ -11,7 +11,8 @@ use sim_oracles::violation::Violation;
 use sim_script::fault::{Crash, CrashKind};
 use sim_script::members::with_others;
 use sim_script::names::server_name;
-use wal::{RefoundError, Wal};
+use wal::{Losses, RefoundError, Wal};
+use zk_types::WallTime;
 
 impl Operator {
     /// Runs the command on a copy of any server's disk, sometimes with another server's `myid`.
@@ -128,13 +129,19 @@ impl Operator {
     ) -> Result<Option<SimDisk>, Violation> {
         let (rng, me) = (&mut self.rng, id_of(server));
         let mut disk = cx.ensemble.hosts[server].disk.clone();
-        let points = crash_points(&disk, |copy| Wal::refound(copy, me));
+        // The disk may have lain in a drawer for up to two years.
+        let age = i64::try_from(rng.log_uniform(1, 1 << 36)).expect("it is small");
+        let now = WallTime(true_wall(cx.env.queue.now()).0 + age);
+        let refound = |disk: &mut SimDisk| replica::refound(disk, me, Losses::Refused, now);
+        let points = crash_points(&disk, |copy| {
+            replica::refound(copy, me, Losses::Refused, now)
+        });
         disk.crash_after(points.get(rng.index(points.len().max(1))).copied());
-        let mut result = Wal::refound(&mut disk, me);
+        let mut result = refound(&mut disk);
         disk.crash_after(None);
         if result.is_err() {
             disk = after_power_loss(&disk, rng);
-            result = Wal::refound(&mut disk, me);
+            result = refound(&mut disk);
         }
         Rule::Refound.checked();
         match result {

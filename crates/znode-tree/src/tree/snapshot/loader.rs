@@ -5,7 +5,7 @@ use super::damage::{Damage, LoadError};
 use super::linking::Linker;
 use super::node_record::{self, NodeRecord};
 use super::pruning::{Held, Pruner, Verdict};
-use super::record::{FORMAT, PREFIX_BYTES, RECORD_BYTES_MAX, Record};
+use super::record::{FORMAT, PREFIX_BYTES, RECORD_BYTES_MAX, Record, TIME_ID};
 use crate::TreeConfig;
 use crate::footprint::acl_bytes;
 use crate::node::{NO_NODE, Node, NodeIndex, ROOT, kind_of_owner};
@@ -16,7 +16,7 @@ use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use smol_str::SmolStr;
-use zk_types::{Acl, Bytes, NodeKind, ZnodePath, Zxid};
+use zk_types::{Acl, Bytes, NodeKind, WallTime, ZnodePath, Zxid};
 
 /// Builds a tree from a snapshot's bytes, which may be split at any offset.
 ///
@@ -267,6 +267,18 @@ impl Loader {
                     return Err(Damage::Quota);
                 }
                 self.quotas.push((Box::from(path), Usage { count, bytes }));
+                Ok(())
+            }
+            (
+                Phase::Quotas,
+                Record::Acl {
+                    id: TIME_ID,
+                    entries,
+                },
+            ) => {
+                let millis = entries.first().and_then(|it| it.id.parse().ok());
+                self.tree.last_time = Some(WallTime(millis.ok_or(Damage::Undecodable)?));
+                self.phase = Phase::Nodes;
                 Ok(())
             }
             (Phase::Quotas | Phase::Nodes, Record::Acl { id, entries }) => {

@@ -2,16 +2,17 @@
 //! encoding, and all other records use postcard.
 //!
 //! ```text
-//! Head  Quota*  { Acl? Node }*  End
+//! Head  Quota*  Time?  { Acl? Node }*  End
 //! ```
 //!
 //! Nodes are in slab order, the root first. An ACL precedes the first node that uses it. A node
 //! refers to its parent by slab index, and may precede it.
 
 use alloc::borrow::Cow;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
-use zk_types::{Acl, Zxid};
+use zk_types::{Acl, Perms, WallTime, Zxid};
 
 /// Version of the format below.
 pub(super) const FORMAT: u32 = 2;
@@ -42,6 +43,22 @@ pub(super) enum Record<'a> {
         entries: Cow<'a, [Acl]>,
     },
     End,
+}
+
+/// The ID of an ACL that no node has. It holds the time of the last transaction, in the only form
+/// that release 0.2.0 reads and ignores.
+pub(super) const TIME_ID: u32 = u32::MAX;
+
+pub(super) fn of_time(time: WallTime) -> Record<'static> {
+    let entry = Acl {
+        perms: Perms(0),
+        scheme: String::from("time"),
+        id: time.0.to_string(),
+    };
+    Record::Acl {
+        id: TIME_ID,
+        entries: Vec::from([entry]).into(),
+    }
 }
 
 /// Appends a record with its length.

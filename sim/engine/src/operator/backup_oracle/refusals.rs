@@ -1,7 +1,9 @@
-//! Checks that a restore is refused for an ephemeral parent or for memory only if that is true.
+//! Checks that a restore is refused for an ephemeral parent, for memory or for its date only if that is true.
 
 use super::{RestorePlan, is_ephemeral, may_grow};
+use crate::operator::true_wall;
 use ops_core::restore::Failure;
+use sim_core::internal::Micros;
 use sim_model::acl::Acl;
 use sim_model::txn::{self, Change};
 use sim_oracles::ledger::Ledger;
@@ -25,6 +27,7 @@ impl RestorePlan {
         before: &Tree,
         data_bytes: u64,
         ledger: &Ledger,
+        now: Micros,
     ) -> Result<bool, Violation> {
         let (mut ephemerals, mut growth) = (Vec::new(), self.growth_max(before));
         for committed in ledger
@@ -68,6 +71,12 @@ impl RestorePlan {
             (
                 may_exceed,
                 format!("the data would fit, with at most {bytes} bytes"),
+            )
+        } else if failure.reason.contains("clock") {
+            let newest = true_wall(now);
+            (
+                self.backup.last_time() > Some(newest),
+                "its backup is from the past".to_owned(),
             )
         } else {
             return Ok(false);

@@ -507,11 +507,14 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "a valid reconfiguration is refused only with a true code, never because of the record that prepares for it, and a healthy ensemble commits one"
             "every refusal; after the faults, with `ends_with_reconfig`";
         RefusedRestore O14 Liveness "refused restore"
-            "a restore that is refused for memory or an ephemeral parent has that cause"
+            "a restore that is refused for memory, an ephemeral parent or its date has that cause"
             "every such refusal";
         Listing O15 History "listing"
             "`dump`, `wchc` and `wchp` list each ephemeral znode or data watch once"
             "a monitor's queries, against the server's tables";
+        RestoredVersions O16 History "restored versions"
+            "a znode whose data or ACL a restore changes gets a higher version, so that a stale conditional write fails"
+            "every successful restore, against the server's tree before it";
     }
     Console {
         TruthfulView V1 Safety "truthful view"
