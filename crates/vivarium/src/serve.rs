@@ -32,6 +32,9 @@ pub fn configure(arguments: &[String], given: &[String]) -> Result<Configured, S
 /// When it cannot run, or stops by itself.
 pub fn serve(arguments: &ServeArguments, log: Log) -> Result<(), ServeError> {
     let configured = configure(&arguments.arguments, &arguments.defines)?;
+    if let Some(why) = configured.refusal {
+        return Err(ServeError::Arguments(why));
+    }
     log.info(running::start_line(
         &arguments.arguments,
         &configured.server,

@@ -4,7 +4,7 @@
 //!
 //! Source: `operations.md` §4.3; Apache `QuorumPeerConfig.java`, `editStaticConfig`.
 
-use crate::listen_host::{is_empty_host, with_client_hosts};
+use crate::listen_host::{is_empty_host, is_loopback, with_client_hosts};
 use crate::properties::{edit, escape};
 use crate::{Property, parse_properties};
 use std::fs;
@@ -44,6 +44,15 @@ pub fn write_members(
         replace(&with_suffix(file, ".bak"), &before, &permissions)?;
     }
     let own = members.get(me);
+    let loopback = |key, of: fn(&Member) -> &Option<ClientAddress>| {
+        loopback_host(
+            key,
+            former.as_ref().and_then(|it| of(it).as_ref()),
+            &properties,
+        )
+    };
+    let plain_loopback = loopback("clientPortAddress", |it| &it.client);
+    let secure_loopback = loopback("secureClientPortAddress", |it| &it.secure_client);
     let unlisted =
         (former.as_mut()).and_then(|former| take_unlisted_tls_port(former, own, &properties));
     let must_move = |property: &&Property| must_move(property, [own, former.as_ref()]);
@@ -54,6 +63,20 @@ pub fn write_members(
         .collect();
     let has = |key| (properties.iter()).any(|it| it.key == key && !is_empty_host(&it.value));
     let mut added = Vec::new();
+    // A line without a host would open the port to other machines at the next start.
+    let lacks_host =
+        |address: Option<&ClientAddress>| address.is_some_and(|it| is_wildcard_host(&it.host));
+    if let Some(host) =
+        secure_loopback.filter(|_| lacks_host(own.and_then(|it| it.secure_client.as_ref())))
+    {
+        added.push(format!("secureClientPortAddress={host}"));
+    }
+    if let Some(host) = plain_loopback
+        .as_ref()
+        .filter(|_| lacks_host(own.and_then(|it| it.client.as_ref())))
+    {
+        added.push(format!("clientPortAddress={host}"));
+    }
     if let Some(address) = unlisted {
         if !has("secureClientPort") {
             added.push(format!("secureClientPort={}", address.port));
@@ -68,8 +91,9 @@ pub fn write_members(
     {
         // The new line has dropped the server's only client port, without which it cannot start.
         added.push(format!("clientPort={}", address.port));
-        if !is_wildcard_host(&address.host) {
-            added.push(format!("clientPortAddress={}", address.host));
+        let host = plain_loopback.unwrap_or(address.host);
+        if !is_wildcard_host(&host) {
+            added.push(format!("clientPortAddress={host}"));
         }
     }
     if let Some(own) = own.filter(|_| !is_member) {
@@ -77,6 +101,23 @@ pub fn write_members(
     }
     added.push(format!("dynamicConfigFile={name}"));
     replace(file, &edit(&before, &moved, &added), &permissions)
+}
+
+/// The loopback address to which the former line, or else `key`, binds a port. `None` also if the
+/// key is empty, because that one stays in the file.
+fn loopback_host(
+    key: &str,
+    listed: Option<&ClientAddress>,
+    properties: &[Property],
+) -> Option<String> {
+    let named = properties
+        .iter()
+        .rfind(|it| it.key == key)
+        .map(|it| &it.value);
+    let listed = listed.map(|it| &it.host).filter(|it| !is_wildcard_host(it));
+    let host = listed.or(named).filter(|it| is_loopback(it));
+    host.filter(|_| !named.is_some_and(|it| is_empty_host(it)))
+        .cloned()
 }
 
 /// The keys and values as a start reads them.

@@ -1,12 +1,11 @@
 //! The TLS client port at the end of a `server.N` line, as Apache's next release writes it.
 
-use super::listen_host::has_empty_host;
+use super::listen_host::{has_empty_host, listed_host};
 use super::members::{my_id, server_lines};
 use super::secure_port::secure_address;
 use super::settings::{ConfigError, Place, Settings};
 use super::values::{ReadFile, config_error};
 use std::path::Path;
-use zk_types::is_wildcard_host;
 
 /// Makes the TLS address in this server's own line its `secureClientPort`.
 pub(crate) fn adopt_listed_secure_port(
@@ -24,19 +23,20 @@ pub(crate) fn adopt_listed_secure_port(
     let Some(listed) = own.and_then(|own| own.member.secure_client.as_ref()) else {
         return Ok(());
     };
+    let key = "secureClientPortAddress";
+    if settings.get("secureClientPort").is_none() {
+        settings.set("secureClientPort", &listed.port.to_string(), Place::Define);
+    }
     match secure_address(settings)? {
         Some((_, port)) if port != listed.port => Err(config_error(format!(
             "the TLS client port is {port} in secureClientPort but {} in this server's server.N \
              line; remove one of them",
             listed.port
         ))),
-        Some((Some(_), _)) => Ok(()),
-        Some((None, _)) | None => {
-            settings.set("secureClientPort", &listed.port.to_string(), Place::Define);
-            let key = "secureClientPortAddress";
-            if !has_empty_host(settings, key) || !is_wildcard_host(&listed.host) {
-                settings.set(key, &listed.host, Place::Define);
-            }
+        Some((Some(_), _)) if !has_empty_host(settings, key) => Ok(()),
+        Some(_) | None => {
+            let host = listed_host(settings, key, &listed.host).to_owned();
+            settings.set(key, &host, Place::Define);
             Ok(())
         }
     }

@@ -2,6 +2,7 @@
 //! must not open a port to other machines.
 
 use super::settings::{Settings, Warning};
+use std::net::IpAddr;
 use zk_types::is_wildcard_host;
 
 pub(crate) const LOOPBACK: &str = "127.0.0.1";
@@ -22,14 +23,15 @@ pub(crate) fn listen_host<'s>(settings: &'s Settings, key: &str) -> Option<&'s s
     }
 }
 
-/// The host of a port in this server's `server.N` line. If the line names none, an empty `key`
-/// still applies.
-pub(crate) fn listed_host<'h>(settings: &Settings, key: &str, listed: &'h str) -> &'h str {
-    if has_empty_host(settings, key) && is_wildcard_host(listed) {
-        LOOPBACK
-    } else {
-        listed
-    }
+/// The host of a port in this server's `server.N` line. If the line names none, `key` applies.
+pub(crate) fn listed_host<'h>(settings: &'h Settings, key: &str, listed: &'h str) -> &'h str {
+    let named = listen_host(settings, key).filter(|_| is_wildcard_host(listed));
+    named.unwrap_or(listed)
+}
+
+pub(crate) fn is_loopback(host: &str) -> bool {
+    let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
+    address.is_ok_and(|it| it.is_loopback()) || host.eq_ignore_ascii_case("localhost")
 }
 
 pub(crate) fn has_empty_host(settings: &Settings, key: &str) -> bool {

@@ -5,11 +5,11 @@
 //! every way to name an address.
 
 use crate::listed_secure_port::adopt_listed_secure_port;
+use crate::listen_host::is_loopback;
 use crate::members::server_lines;
 use crate::secure_port::{has_secure_port, secure_address};
 use crate::server_config::{client_address, is_same_host};
 use crate::{Settings, parse_properties};
-use std::net::IpAddr;
 use std::path::Path;
 use text_file::read_file;
 use zk_types::{ServerId, is_wildcard_host};
@@ -132,7 +132,7 @@ impl NextStart {
 
 /// Whether a port on `host` is open to no more machines than one on `old`.
 fn is_covered(host: &str, old: &str) -> bool {
-    host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback()) || is_same_host(host, old)
+    is_loopback(host) || is_same_host(host, old)
 }
 
 #[cfg(test)]
@@ -162,15 +162,8 @@ mod tests {
     fn every_way_to_widen_a_port_gives_a_warning() {
         let (plain, secure) = ("the client port listens on", "TLS client port listens on");
         for (keys, before, after, port, host) in [
-            (PLAIN, "", ";1", plain, "all addresses"),
-            (PLAIN, "", ";3", plain, "all addresses"),
             (PLAIN, "", ";10.0.0.1:1", plain, "10.0.0.1"),
-            ("", ";127.0.0.1:1", ";1", plain, "all addresses"),
-            ("", ";:1", ";1", plain, "all addresses"),
             (SECURE, ";2", ";1", plain, "all addresses"),
-            (SECURE, "", ";;2", secure, "all addresses"),
-            // Another member has changed.
-            (SECURE, ";1;2", ";1;2", secure, "all addresses"),
             (PLAIN, "", ";127.0.0.1:1;2", secure, "all addresses"),
         ] {
             let expected = format!("{port} {host} instead of only 127.0.0.1");
@@ -179,7 +172,7 @@ mod tests {
             let is_right = matches!(&warnings[..], [only] if only.contains(&expected));
             assert!(is_right, "{keys} {before} {after}: {warnings:?}");
         }
-        assert!(warnings("", ";[::1]:1", ";3")[0].contains("`[::1]:3`"));
+        assert!(warnings("", ";[2001:db8::1]:1", ";3")[0].contains("`[2001:db8::1]:3`"));
         let peers = "election ports listen on 10.0.0.1 and 127.0.0.1 instead of only 127.0.0.1";
         assert!(warnings(PLAIN, "", "|10.0.0.1:8:9")[0].contains(peers));
     }
@@ -233,6 +226,15 @@ mod tests {
         for (keys, before, after) in [
             (PLAIN, "", ""),
             (PLAIN, "", ";127.0.0.1:3"),
+            (PLAIN, "", ";1"),
+            (PLAIN, "", ";3"),
+            ("clientPortAddress=::1", ";1", ";3"),
+            ("clientPortAddress=::1", ";1", ""),
+            ("", ";localhost:1", ";1"),
+            ("", ";:1", ";1"),
+            ("ssl.keyStore.location=/a.pem", ";;127.0.0.1:2", ";;2"),
+            (SECURE, "", ";;2"),
+            (SECURE, ";1;2", ";1;2"),
             ("clientPort=1\nclientPortAddress=", "", ";1"),
             ("clientPort=1\nssl.keyStore.location=/a.pem", "", ";1;2"),
             ("", ";1", ";10.0.0.1:1"),

@@ -47,6 +47,7 @@ because other users of the machine can read a command line. Like Apache's,
 `zkServer.sh` and the container image first source `zookeeper-env.sh` and `java.env` from the config directory.
 Run as root, they ignore such a file, with a warning, if another user can change it or a directory above it. That includes the
 package's `/etc/vivarium` and the image's `/conf`, so run them as the server's user.
+`vivarium serve` sources neither file. It refuses to start if one has a security flag for the server whose key is set nowhere else.
 ";
 
 fn page() -> String {

@@ -23,6 +23,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 use wal_fs::WhenMissing;
 use zk_types::ServerId;
+use zk_types::is_wildcard_host;
 
 /// The configuration of a server.
 #[derive(Clone, Debug)]
@@ -155,8 +156,11 @@ pub(super) fn client_address(
     let port = port.map(|port| u16::try_from(port).expect("it is at most 65535"));
     let key = "clientPortAddress";
     let from_line = own.and_then(|line| line.client.as_ref());
-    // An empty address contradicts nothing.
-    let applies = !has_empty_host(settings, key) || (port.is_some() && from_line.is_none());
+    // An empty address contradicts nothing, and neither does a line without a host.
+    let applies = match from_line {
+        Some(line) => !has_empty_host(settings, key) && !is_wildcard_host(&line.host),
+        None => !has_empty_host(settings, key) || port.is_some(),
+    };
     let host = listen_host(settings, key)
         .filter(|_| applies)
         .map(str::to_owned);

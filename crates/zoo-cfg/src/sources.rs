@@ -1,5 +1,6 @@
 //! Where settings come from: the command line, the environment, and the files of the machine.
 
+use crate::env_scripts::UnreadFlags;
 use crate::failover::failover_timeout;
 use crate::latin_1_directories::adopt_latin_1_directories;
 use crate::library;
@@ -17,9 +18,9 @@ use crate::text::path_syntax_hint;
 use crate::unused_tls::key_store_warnings;
 use crate::values::strict_boolean;
 use crate::{
-    AdminPort, AuditSettings, Class, ConfigError, Define, EncryptionSettings, KerberosSettings,
-    MetricsPort, Origin, PeerKerberosSettings, PropertiesError, Property, ServerConfig, Settings,
-    Warning, find_key, parse_properties,
+    AdminPort, AuditSettings, ConfigError, Define, EncryptionSettings, KerberosSettings,
+    MetricsPort, PeerKerberosSettings, PropertiesError, Property, ServerConfig, Settings, Warning,
+    parse_properties,
 };
 use replica::SessionSecrets;
 use replica::auth::PeerAuthRules;
@@ -28,7 +29,7 @@ use std::env;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use text_file::{decode, read_at_most, read_file, trim};
+use text_file::{read_at_most, read_file, trim};
 use tls::TlsOptions;
 use zk_types::Membership;
 
@@ -101,6 +102,8 @@ pub struct Configured {
     pub path: Option<PathBuf>,
     /// Log lines about the settings.
     pub warnings: Vec<Warning>,
+    /// Why a server must not start with this configuration. Other commands can use it.
+    pub refusal: Option<String>,
 }
 
 /// Why the configuration cannot be loaded.
@@ -132,12 +135,15 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
         properties,
         bytes,
     } = source(arguments)?;
-    if let [file] = arguments {
-        warnings.extend(env_script_warnings(Path::new(file), &defines));
-    }
     let (mut settings, about_keys) = Settings::resolve(&properties, &defines)
         .map_err(|error| LoadError::Config(name.clone(), error))?;
     let invalid = |error| LoadError::Config(name.clone(), with_misspellings(error, &about_keys));
+    let mut refusal = None;
+    if let [file] = arguments {
+        let unread = UnreadFlags::beside(Path::new(file), &settings);
+        warnings.extend(unread.warnings());
+        refusal = unread.refusal();
+    }
     warnings.extend_from_slice(&about_keys);
     warnings.extend(directory_warnings(&settings));
     warnings.extend(adopt_latin_1_directories(&mut settings, &bytes));
@@ -208,6 +214,7 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
         admin,
         file: file.collect(),
         system_properties: settings.system_properties(),
+        refusal,
         warnings,
     })
 }
@@ -383,47 +390,6 @@ fn flag_names(words: &[&str]) -> String {
     names.collect::<Vec<_>>().join(" ")
 }
 
-/// Warns about `-D` flags in `zookeeper-env.sh` and `java.env` that did not reach this process. The
-/// binary does not source these scripts as `zkServer.sh` does, and a lost flag could turn
-/// authentication off.
-fn env_script_warnings(configuration: &Path, defines: &[Define]) -> Vec<Warning> {
-    let mut warnings = Vec::new();
-    for name in ["zookeeper-env.sh", "java.env"] {
-        let script = configuration.with_file_name(name);
-        let text = decode(&read_file(&script).unwrap_or_default());
-        let flags: Vec<&str> = missing_flags(&text, defines).into_iter().collect();
-        if !flags.is_empty() {
-            warnings.push(Warning::actionable(format!(
-                "{} is only read by zkServer.sh, so its flags {} have no effect; set the keys in {} and remove \
-                 the flags, or put them in the SERVER_JVMFLAGS environment variable",
-                script.display(),
-                flags.join(", "),
-                configuration.display()
-            )));
-        }
-    }
-    warnings
-}
-
-/// The names of the supported `-D` flags in a script that are missing from `defines`.
-fn missing_flags<'t>(script: &'t str, defines: &[Define]) -> BTreeSet<&'t str> {
-    let has_effect = |name: &str| {
-        let (key, origin) = match name.strip_prefix("zookeeper.") {
-            Some(key) => (key, Origin::Property),
-            None => (name, Origin::BareProperty),
-        };
-        find_key(key).is_some_and(|group| group.class == Class::Works && group.origin == origin)
-    };
-    let lines = script.lines();
-    let lines = lines.filter(|line| !line.trim_start().starts_with('#'));
-    let words = lines.flat_map(|line| line.split([' ', '\t', '"', '\'']));
-    let flags = words.filter_map(|word| word.strip_prefix("-D")?.split_once('='));
-    flags
-        .map(|(name, _)| name)
-        .filter(|name| has_effect(name) && defines.iter().all(|define| define.name != *name))
-        .collect()
-}
-
 fn parse_define(text: &str) -> Define {
     let (name, value) = text.split_once('=').unwrap_or((text, ""));
     Define {
@@ -462,34 +428,6 @@ mod tests {
             assert_eq!(check(plain), [], "{plain}");
         }
         assert!(check("data")[0].text.contains("/data;"));
-    }
-
-    #[test]
-    fn flags_that_only_the_script_of_apache_reads_are_named() {
-        let script = "# -Dzookeeper.skipACL=yes\n\
-            export SERVER_JVMFLAGS=\"$SERVER_JVMFLAGS -Xmx1g -Djava.security.auth.login.config=/jaas\n\
-            -Dzookeeper.sessionRequireClientSASLAuth=true\"\n\
-            JVMFLAGS='-Dzookeeper.log.dir=/log -Djute.maxbuffer=9 -Dzookeeper.tickTime=1'\n";
-        let unread = missing_flags(script, &[parse_define("jute.maxbuffer=9")]);
-        let expected = [
-            "java.security.auth.login.config",
-            "zookeeper.sessionRequireClientSASLAuth",
-        ];
-        assert!(unread.into_iter().eq(expected));
-    }
-
-    #[test]
-    fn the_warning_of_an_unread_script_ends_when_either_advice_is_followed() {
-        let home = tempfile::tempdir().unwrap();
-        let warnings = |script: &str, defines: &[Define]| {
-            std::fs::write(home.path().join("zookeeper-env.sh"), script).unwrap();
-            env_script_warnings(&home.path().join("zoo.cfg"), defines)
-        };
-        let script = "JVMFLAGS='-Xmx1g -Djute.maxbuffer=9'";
-        let advice = format!("{:?}", warnings(script, &[]));
-        assert!(advice.contains("remove the flags"), "{advice}");
-        assert!(warnings("JVMFLAGS='-Xmx1g'", &[]).is_empty());
-        assert!(warnings(script, &[parse_define("jute.maxbuffer=9")]).is_empty());
     }
 
     #[test]

@@ -187,7 +187,7 @@ pub(super) fn tls_switch(prefix: &str) -> &'static str {
     }
 }
 
-fn is_security(key: &str) -> bool {
+pub(super) fn is_security(key: &str) -> bool {
     let has_effect = find_key(key).is_some_and(|group| group.class == Class::Works);
     let is_listed = SECURITY_PREFIXES.iter().any(|start| key.starts_with(start));
     has_effect && (is_listed || is_restricting_switch(key))

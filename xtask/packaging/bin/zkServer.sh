@@ -43,8 +43,11 @@ directory=${ZOOCFGDIR:-${ZOO_CONF_DIR:-$directory}}
 # and variables in them may be unset.
 set +u
 for script in zookeeper-env.sh java.env; do
-    # shellcheck source=/dev/null
-    if may_source "$directory/$script"; then . "$directory/$script"; fi
+    if may_source "$directory/$script"; then
+        # shellcheck source=/dev/null
+        . "$directory/$script"
+        export VIVARIUM_SOURCED="$VIVARIUM_SOURCED:$directory/$script"
+    fi
 done
 set -u
 export SERVER_JVMFLAGS JVMFLAGS

@@ -348,8 +348,11 @@ read_flags() {
     local script
     set +euf
     for script in zookeeper-env.sh java.env; do
-        # shellcheck source=/dev/null
-        if may_source "$conf/$script"; then . "$conf/$script"; fi
+        if may_source "$conf/$script"; then
+            # shellcheck source=/dev/null
+            . "$conf/$script"
+            export VIVARIUM_SOURCED="$VIVARIUM_SOURCED:$conf/$script"
+        fi
     done
     export SERVER_JVMFLAGS JVMFLAGS
 }

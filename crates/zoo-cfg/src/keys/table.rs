@@ -177,6 +177,13 @@ pub(super) const WITHOUT_EFFECT: &[KeyGroup] = &[
         class: Class::NoEffect(LEARNERS),
     },
     KeyGroup {
+        names: &["multiRead.maxOps", "multiRead.maxResponseBytes"],
+        origin: Origin::Property,
+        class: Class::NoEffect(
+            "the reply to a multiRead is limited to 128 MiB, or a sixteenth of the memory limit",
+        ),
+    },
+    KeyGroup {
         names: &["leaderServes"],
         origin: Origin::Property,
         class: Class::NoEffect("the leader always serves clients"),
