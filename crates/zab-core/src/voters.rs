@@ -38,16 +38,8 @@ impl Voters {
     ///
     /// Each half of an even number of voters does intersect every quorum, and each could get a list
     /// of its own. So only the half with the lowest id suffices, unless the other half is present.
-    ///
-    /// Half of the groups suffice, so that either of two data centres can go on alone. They need a
-    /// list of their own for that: `listed`, the servers that have a vote now, must leave the other
-    /// groups out.
-    pub(crate) fn are_succeeded_by(
-        &self,
-        members: ServerSet,
-        lost: ServerSet,
-        listed: ServerSet,
-    ) -> bool {
+    /// The same holds for each half of an even number of groups.
+    pub(crate) fn are_succeeded_by(&self, members: ServerSet, lost: ServerSet) -> bool {
         mutant!("edited-list-trusted", return true);
         let is_present = |id| members.contains(id) || lost.contains(id);
         let any_half_suffices = self.servers().all(is_present);
@@ -67,16 +59,14 @@ impl Voters {
             let has_lowest = group.first().is_some_and(|(id, _)| members.contains(*id));
             2 * held > total || 2 * held == total && (has_lowest || any_half_suffices)
         };
-        let has_own_list = || {
-            mutant!("half-of-the-groups-succeeds", return true);
-            let mut others = self.groups.iter().filter(|it| !is_carried(it)).flatten();
-            !others.any(|(id, _)| listed.contains(*id))
-        };
+        let lowest = self.groups.iter().min_by_key(|group| group.first());
+        let has_lowest = lowest.is_some_and(|group| is_carried(&group));
+        mutant!("half-of-the-groups-succeeds", has_lowest = true);
         let (carried, all) = (
             self.groups.iter().filter(is_carried).count(),
             self.groups.len(),
         );
-        2 * carried > all || 2 * carried == all && (any_half_suffices || has_own_list())
+        2 * carried > all || 2 * carried == all && (has_lowest || any_half_suffices)
     }
 
     /// Whether the voters that are not among `members` could begin an epoch with some other list.
@@ -84,7 +74,7 @@ impl Voters {
     pub(crate) fn can_do_without(&self, members: ServerSet, lost: ServerSet) -> bool {
         let others = || self.servers().filter(|id| !members.contains(*id));
         !others().all(|id| lost.contains(id))
-            && self.are_succeeded_by(others().collect(), ServerSet::EMPTY, ServerSet::EMPTY)
+            && self.are_succeeded_by(others().collect(), ServerSet::EMPTY)
     }
 
     /// An upper bound of the serialised size, with variable-length integers.
@@ -118,7 +108,7 @@ mod tests {
         let servers = |bits: u64| (1..=size).filter(move |id| bits >> (id - 1) & 1 == 1);
         let subsets = (0..1 << size).map(|bits| servers(bits).map(ServerId).collect());
         let voters = rule.lists().remove(0);
-        let succeed = |it: &ServerSet| voters.are_succeeded_by(*it, ServerSet::EMPTY, *it);
+        let succeed = |it: &ServerSet| voters.are_succeeded_by(*it, ServerSet::EMPTY);
         subsets.filter(succeed).collect()
     }
 
@@ -128,6 +118,8 @@ mod tests {
         for rule in plain.chain([
             rule(4, "group.1=1:2:3:4\nweight.1=0\nweight.4=2"),
             rule(6, "group.1=1:2\ngroup.2=3:4\ngroup.3=5:6"),
+            rule(6, "group.1=4:5:6\ngroup.2=1:2:3"),
+            rule(6, "group.1=1:2\ngroup.2=3:4\ngroup.3=5\ngroup.4=6"),
         ]) {
             let all = successors(&rule);
             assert!(all.contains(&rule.voters()));
@@ -142,7 +134,7 @@ mod tests {
     #[test]
     fn a_half_needs_the_lowest_id_or_the_presence_of_the_other_half() {
         let four = Voters::majority(set(&[1, 2, 3, 4]).iter());
-        let succeed = |members, lost| four.are_succeeded_by(set(members), set(lost), set(members));
+        let succeed = |members, lost| four.are_succeeded_by(set(members), set(lost));
         assert!(succeed(&[1, 4], &[]));
         assert!(!succeed(&[2, 3], &[1]));
         assert!(succeed(&[2, 3], &[1, 4]));
@@ -150,40 +142,30 @@ mod tests {
     }
 
     #[test]
-    fn either_of_two_data_centres_can_go_on_alone() {
-        let all = successors(&rule(6, "group.1=1:2:3\ngroup.2=4:5:6"));
-        assert!(all.contains(&set(&[2, 3])) && all.contains(&set(&[5, 6])));
-        assert!(!all.contains(&set(&[1, 4])));
-    }
-
-    /// Otherwise 2 and 3 could go on with a list of their own, and the others with one that has
-    /// merely lost its `group` lines.
-    #[test]
-    fn half_of_the_groups_succeed_only_with_a_list_of_their_own() {
-        let two = rule(6, "group.1=1:2:3\ngroup.2=4:5:6").lists().remove(0);
-        let succeed = |members, listed| two.are_succeeded_by(set(members), set(&[]), set(listed));
-        assert!(succeed(&[4, 5, 7], &[4, 5, 6, 7]));
-        assert!(!succeed(&[1, 4, 5, 6], &[1, 2, 3, 4, 5, 6]));
-        assert!(succeed(&[1, 2, 5, 6], &[1, 2, 3, 4, 5, 6]));
+    fn only_the_data_centre_with_the_lowest_id_can_go_on_alone() {
+        let all = successors(&rule(6, "group.1=4:5:6\ngroup.2=1:2:3"));
+        assert!(all.contains(&set(&[2, 3])));
+        assert!(!all.contains(&set(&[1, 4, 5, 6])));
     }
 
     #[cfg(mutants)]
     #[test]
-    fn the_mutant_that_accepts_half_of_the_groups_with_any_list_is_killed() {
+    fn the_mutant_that_accepts_either_half_of_the_groups_is_killed() {
         crate::tests::assert_killed(
             "half-of-the-groups-succeeds",
-            half_of_the_groups_succeed_only_with_a_list_of_their_own,
+            only_the_data_centre_with_the_lowest_id_can_go_on_alone,
         );
     }
 
     #[test]
-    fn the_others_can_do_without_the_half_that_lacks_the_lowest_id_or_without_one_data_centre() {
+    fn the_others_can_do_without_the_half_that_lacks_the_lowest_id() {
         let four = Voters::majority(set(&[1, 2, 3, 4]).iter());
         assert!(!four.can_do_without(set(&[1, 4]), set(&[2])));
         assert!(four.can_do_without(set(&[3, 4]), set(&[1])));
         assert!(!four.can_do_without(set(&[3, 4]), set(&[1, 2])));
         let two = rule(6, "group.1=1:2:3\ngroup.2=4:5:6").lists().remove(0);
-        assert!(two.can_do_without(set(&[1, 2, 3, 6]), set(&[4])));
+        assert!(two.can_do_without(set(&[1, 4, 5, 6]), set(&[2])));
+        assert!(!two.can_do_without(set(&[1, 2, 3, 6]), set(&[4])));
         assert!(!two.can_do_without(set(&[1, 2, 5, 6]), set(&[4])));
     }
 }

@@ -11,7 +11,6 @@ pub enum Void {
     NameRestoredForEmptyServer,
     NameRestoredForLatestLog,
     CloneVoted,
-    GroupsSplit,
     AllDisksLost,
     UndetectableDamage,
 }
@@ -26,9 +25,6 @@ impl Void {
                 "the simulator restored the name of a server that every quorum needed as its leader"
             }
             Void::CloneVoted => "a clone voted in place of its absent original",
-            Void::GroupsSplit => {
-                "two halves of the quorum groups were each given a list of their own"
-            }
             Void::AllDisksLost => "every voter lost its whole disk, so a new history may begin",
             Void::UndetectableDamage => "a disk undetectably lost data that a quorum relied on",
         }

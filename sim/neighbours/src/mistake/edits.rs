@@ -14,13 +14,12 @@ use sim_core::internal::Micros;
 use sim_oracles::quorum_model::is_quorum_of;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
-use sim_oracles::void::Void;
 use sim_script::fault::MemberRole;
 use sim_script::members::{id, members_in_groups, members_of};
 use sim_script::names::{server_name, zxid_name};
 use std::collections::{BTreeMap, BTreeSet};
 use zab_core::Role;
-use zk_types::{Member, Membership, ServerId};
+use zk_types::{Membership, ServerId};
 
 /// How long the operator waits after the undo, before reading the servers' messages.
 const PATIENCE_TICKS: u64 = 4;
@@ -93,9 +92,6 @@ impl Mistake {
         self.edits
             .given
             .push((server, or_itself(list, server, site)));
-        if self.edits.has_split_groups(site) {
-            site.void = site.void.max(Some(Void::GroupsSplit));
-        }
     }
 
     fn give_to_all(&mut self, list: &Membership, site: &mut Site) {
@@ -328,39 +324,6 @@ impl Edits {
     fn lists_of(&self, epoch: u32) -> &[Membership] {
         let last = self.terms.range(..=epoch).next_back();
         &last.expect("the first term is 0").1.lists
-    }
-
-    /// Whether two halves of the groups of some list have each had a list of their own: one in
-    /// which they are a quorum, and the other half has no weight. Either half may go on alone, as one
-    /// of two data centres must.
-    fn has_split_groups(&self, site: &Site) -> bool {
-        let has_own_list = |half: &[ServerId], others: &[ServerId]| {
-            self.given.iter().any(|(server, list)| {
-                half.contains(&id(site.machines.position(*server)))
-                    && is_quorum_of(half.iter().copied(), list)
-                    && (list.voters()).all(|(id, it)| it.weight == 0 || !others.contains(&id))
-            })
-        };
-        self.lists().any(|list| {
-            let weighted = list.voters().filter(|(_, voter)| voter.weight > 0);
-            let groups = BTreeSet::from_iter(weighted.map(|(_, voter)| voter.group));
-            let servers = |bits: u32| {
-                let chosen = groups
-                    .iter()
-                    .enumerate()
-                    .filter(|(at, _)| bits >> at & 1 == 1);
-                let chosen = Vec::from_iter(chosen.map(|(_, group)| *group));
-                let is_chosen = |it: &Member| it.weight > 0 && chosen.contains(&it.group);
-                let voters = list.voters().filter(|(_, it)| is_chosen(it));
-                Vec::from_iter(voters.map(|(id, _)| id))
-            };
-            let is_half = |bits: &u32| 2 * bits.count_ones() as usize == groups.len();
-            let mut halves = (0..1 << groups.len()).filter(is_half);
-            halves.any(|bits| {
-                let (one, other) = (servers(bits), servers(!bits));
-                has_own_list(&one, &other) && has_own_list(&other, &one)
-            })
-        })
     }
 }
 

@@ -123,11 +123,15 @@ fn failure_section(page: &mut String, failure: &Failure, mutant_option: &str) {
     append(
         page,
         format_args!(
-            "<section class=\"failed\"><h2>{}</h2>\n<p>{} times; {} events in its shortest \
+            "<section class=\"failed\"><h2>{}</h2>\n<p>{}; {} events in its shortest \
              run. Seeds: {}.</p>\n<p class=\"pale\">{}</p>\n<pre>{}</pre>\n<pre>{}\n{}</pre>\
              </section>\n",
             escaped(&failure.rule),
-            failure.times,
+            if failure.times == 1 {
+                "Once".to_owned()
+            } else {
+                format!("{} times", failure.times)
+            },
             failure.events,
             escaped(&failure.seeds()),
             escaped(&failure.signature),

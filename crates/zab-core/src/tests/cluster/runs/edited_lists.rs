@@ -208,7 +208,7 @@ fn service_returns_as_promptly_after_an_edit_as_after_any_restart() {
 }
 
 #[test]
-fn either_data_centre_can_be_cut_off_by_an_edit_and_return() {
+fn only_the_data_centre_with_the_lowest_id_serves_alone_and_the_other_can_return() {
     for survivors in [1..=3, 4..=6] {
         let setup = Setup {
             groups: TWO_GROUPS,
@@ -222,9 +222,12 @@ fn either_data_centre_can_be_cut_off_by_an_edit_and_return() {
         for id in survivors.clone() {
             world.restart_with(ServerId(id), list(survivors.clone()));
         }
-        assert!(world.run_until(CONVERGE_TIMEOUT, |world| world.leader().is_some()));
-        world.propose(world.leader().unwrap(), 1);
-        assert!(world.run_until(CONVERGE_TIMEOUT, World::has_committed_a_write));
+        let serves = world.run_until(CONVERGE_TIMEOUT, |world| world.leader().is_some());
+        assert_eq!(serves, survivors.contains(&1));
+        if serves {
+            world.propose(world.leader().unwrap(), 1);
+            assert!(world.run_until(CONVERGE_TIMEOUT, World::has_committed_a_write));
+        }
         (1..=6).for_each(|id| world.restart_with(ServerId(id), both.clone()));
         converge(&mut world, "both are back");
     }
