@@ -75,7 +75,7 @@ fn cause(need: &Need, unreachable: &[ServerId]) -> String {
         }
         Need::Refounding { intact } => format!(
             "a quorum of servers must have the data, but it is left only on {}; if this lasts, first check the others' mounts and \
-             paths. If their data is lost for good, stop all servers and run `vivarium refound zoo.cfg` on each. \
+             paths. If you have just added them, put the former lines back, and add fewer voters at a time. If their data is lost for good, stop all servers and run `vivarium refound zoo.cfg` on each. \
              Where it reports that data is missing or lost, move everything except `myid` out of the data directories \
              to a safe place; correct any other error, and repeat the command. Then start all servers",
             servers(intact)

@@ -110,6 +110,7 @@ fn finding_level(finding: &Finding) -> Level {
         Finding::TornTail { .. } | Finding::StrayRemoved { .. } => Level::Info,
         Finding::Damage { .. }
         | Finding::DamageBelowBase { .. }
+        | Finding::Gap { .. }
         | Finding::Missing { .. }
         | Finding::SnapshotInvalid { .. }
         | Finding::CopyRepaired { .. }

@@ -28,6 +28,20 @@ pub(crate) struct Unreported {
     pub(crate) sent: usize,
     /// Whether the connection cannot be written to any more.
     pub(crate) is_broken: bool,
+    has_reported_sent: bool,
+}
+
+impl Unreported {
+    /// Whether the sent bytes justify an update of their own. The first do, because the server warns
+    /// about a shell that seems never to report any.
+    pub(crate) fn is_due(&self) -> bool {
+        self.sent
+            >= if self.has_reported_sent {
+                SENT_BYTES_REPORTED
+            } else {
+                1
+            }
+    }
 }
 
 impl Batch {
@@ -75,9 +89,10 @@ impl Batch {
             Received::Bytes(length) => (length, unreported.is_broken),
             Received::End | _ => (0, true),
         };
-        if bytes_read == 0 && !ended && unreported.sent < SENT_BYTES_REPORTED {
+        if bytes_read == 0 && !ended && !unreported.is_due() {
             return;
         }
+        unreported.has_reported_sent |= unreported.sent > 0;
         self.filled += bytes_read;
         self.updates.push(Update {
             id,
@@ -94,4 +109,4 @@ const READ_BYTES_MIN: usize = 16 * 1024;
 /// Fewer sent bytes than this do not justify an update of their own, and are reported with the next
 /// received bytes. The delay is harmless, because the server allows each client megabytes of unsent
 /// replies.
-pub(crate) const SENT_BYTES_REPORTED: usize = 16 * 1024;
+const SENT_BYTES_REPORTED: usize = 16 * 1024;

@@ -1,6 +1,7 @@
 //! Bootstrap and reconfiguration, with real processes.
 
 use crate::support::{Process, TestDir, expect_exit, free_ports, shell, shell_ok};
+use std::io::{Read, Write};
 
 /// The `server.N` lines of three servers.
 fn server_lines(ports: [u16; 6]) -> String {
@@ -52,6 +53,33 @@ fn an_initialised_majority_bootstraps_and_the_last_server_joins() {
 }
 
 #[test]
+fn a_healthy_ensemble_with_io_threads_logs_no_warning() {
+    let homes = [TestDir::new(), TestDir::new(), TestDir::new()];
+    let more = server_lines(free_ports()) + "vivarium.ioThreads=2\ntickTime=2000\n";
+    let files = [1, 2, 3].map(|id| member(&homes[id - 1], id, &more));
+    let servers = files.each_ref().map(|file| Process::serve(file));
+    let mut servers = servers.map(|mut server| {
+        server.wait_for_log("serves clients");
+        (server.standard_error().len(), server)
+    });
+    // The first client has nothing to ask, and stays until its session of four seconds ends.
+    let mut idle = std::net::TcpStream::connect(servers[0].1.address()).unwrap();
+    let handshake = [&[0, 0, 0, 44][..], &[0; 24], &[0, 0, 0, 16], &[0; 16]].concat();
+    idle.write_all(&handshake).unwrap();
+    idle.read_exact(&mut [0; 40]).unwrap();
+    // The server may reset the connection.
+    let _ = idle.read_to_end(&mut Vec::new());
+    for (_, server) in &servers {
+        shell_ok(&server.address(), &["create", "-s", "-e", "/a", "1"]);
+    }
+    for (start, server) in &servers {
+        let log = server.standard_error().split_off(*start);
+        assert!(!log.contains("WARN") && !log.contains("ERROR"), "{log}");
+    }
+    servers.iter_mut().for_each(|(_, server)| server.stop());
+}
+
+#[test]
 fn a_server_joins_from_a_new_address_although_the_others_have_its_old_one() {
     let homes = [TestDir::new(), TestDir::new(), TestDir::new()];
     let lines = server_lines(free_ports());
@@ -68,15 +96,15 @@ fn a_server_joins_from_a_new_address_although_the_others_have_its_old_one() {
 }
 
 #[test]
-fn a_reconfiguration_that_drops_the_client_address_is_logged() {
+fn a_reconfiguration_that_names_a_wider_client_address_is_logged() {
     let home = TestDir::new();
     let [quorum, election, next] = free_ports();
     let line = format!("server.1=127.0.0.1:{quorum}:{election}");
     let more = format!("standaloneEnabled=false\nreconfigEnabled=true\nskipACL=yes\n{line}\n");
     let mut server = Process::serve(&member(&home, 1, &more));
-    let line = format!("{line};{next}");
+    let line = format!("{line};192.0.2.1:{next}");
     shell_ok(&server.address(), &["--wait", "reconfig", "-add", &line]);
-    server.wait_for_log("client port listens on all addresses instead of only 127.0.0.1");
+    server.wait_for_log("client port listens on 192.0.2.1 instead of only 127.0.0.1");
     server.stop();
 }
 

@@ -121,6 +121,7 @@ impl Violation {
             relations.join(" "),
         ];
         parts.extend(self.expected.as_deref().map(Expected::describe));
+        parts.retain(|part| !part.is_empty());
         parts.join(" / ")
     }
 }

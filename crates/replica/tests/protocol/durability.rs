@@ -162,3 +162,32 @@ fn a_log_that_is_much_longer_than_its_tree_is_followed_by_a_snapshot() {
     }
     assert_eq!(taken_after, Some(68), "more than 64 MiB");
 }
+
+/// A write that arrived with the idle commit mark would wait for its syncs.
+#[test]
+fn the_idle_commit_mark_avoids_a_client_that_writes_at_a_round_period() {
+    let mut server = Standalone::start();
+    let mut client = server.connect();
+    server.assert_ok(&mut client, &create("/a", b"", 0));
+    let mut syncs_within = |hundredths: u32| {
+        let before = server.syncs;
+        server.advance(config().tick * hundredths / 100);
+        server.syncs - before
+    };
+    assert_eq!([51, 10, 200].map(&mut syncs_within), [0, 2, 0]);
+}
+
+#[test]
+fn each_fsync_is_timed_by_itself() {
+    for (millis, is_slow) in [(700, false), (1_100, true)] {
+        let mut server = Standalone::start();
+        let mut client = server.connect();
+        server.sync_time = Duration::from_millis(millis);
+        server.assert_ok(&mut client, &create("/a", b"", 0));
+        // The idle commit mark queues two syncs at once.
+        server.advance(Duration::from_secs(5));
+        let mut notices = server.notices.iter();
+        let warns = notices.any(|it| matches!(it, Notice::SlowSync { .. }));
+        assert_eq!(warns, is_slow, "{millis} ms");
+    }
+}

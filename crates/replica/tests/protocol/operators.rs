@@ -65,6 +65,8 @@ fn a_restore_through_any_server_is_one_transaction() {
         let mut expected = nodes(&backup);
         // The counter of sequential names never goes back.
         expected.get_mut("/").unwrap().2 += 1;
+        // Nor does the version of a znode that exists.
+        expected.get_mut("/a").unwrap().1 = 3;
         for replica in ensemble.replicas() {
             assert_eq!(nodes(replica.tree()), expected);
         }

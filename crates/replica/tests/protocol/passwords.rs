@@ -262,11 +262,13 @@ fn a_read_only_server_reports_the_expiry_of_another_servers_read_only_session() 
 
 #[test]
 fn a_read_only_server_reports_the_expiry_of_another_servers_local_session() {
-    let mut ensemble = Ensemble::start_with(3, NO_SNAPSHOTS, 1, |config| {
-        config.sessions.read_only = ReadOnlyMode::On;
-        config.sessions.local = LocalSessions::Always;
-    });
-    assert_expires_at_a_read_only_server(&mut ensemble);
+    for local in [LocalSessions::Always, LocalSessions::UntilEphemeral] {
+        let mut ensemble = Ensemble::start_with(3, NO_SNAPSHOTS, 1, |config| {
+            config.sessions.read_only = ReadOnlyMode::On;
+            config.sessions.local = local;
+        });
+        assert_expires_at_a_read_only_server(&mut ensemble);
+    }
 }
 
 fn read_only_connect(session: SessionId, password: &[u8]) -> Vec<u8> {

@@ -28,6 +28,9 @@ pub(crate) struct Standalone {
     pub(crate) replica: Replica,
     pub(crate) disk: MemoryDisk,
     tasks: VecDeque<DiskTask>,
+    /// How long each sync takes, and how many there have been.
+    pub(crate) sync_time: Duration,
+    pub(crate) syncs: usize,
     pub(crate) now: Instant,
     pub(crate) sent: BTreeMap<ConnId, Vec<u8>>,
     pub(crate) closed: Vec<ConnId>,
@@ -85,6 +88,8 @@ impl Standalone {
             replica,
             disk,
             tasks: VecDeque::new(),
+            sync_time: Duration::ZERO,
+            syncs: 0,
             now,
             sent: BTreeMap::new(),
             closed: Vec::new(),
@@ -138,6 +143,10 @@ impl Standalone {
                 return;
             };
             let Ok(bytes) = self.disk.run(&task.op);
+            if matches!(task.op, wal::DiskOp::Sync { .. }) {
+                self.now += self.sync_time;
+                self.syncs += 1;
+            }
             if let Some(id) = task.id {
                 self.input(Input::DiskDone { id, bytes });
             }

@@ -2,7 +2,7 @@
 //! reports the bytes received and sent in a [`Batch`].
 
 use super::Command;
-use crate::batch::{Batch, SENT_BYTES_REPORTED, Unreported};
+use crate::batch::{Batch, Unreported};
 use crate::inbox::{Event, Inbox};
 use crate::queue::{self, Queue};
 use crate::tokens::{MioStream, WAKER, decode, register};
@@ -178,7 +178,7 @@ impl Worker {
             Ok(bytes) => unreported.sent += bytes,
             Err(_) => unreported.is_broken = true,
         }
-        if unreported.is_broken || unreported.sent >= SENT_BYTES_REPORTED {
+        if unreported.is_broken || unreported.is_due() {
             self.schedule(id);
         }
     }

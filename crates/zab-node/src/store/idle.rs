@@ -1,15 +1,30 @@
-//! Has the log store that its last write is durable and committed: after an idle tick, and at a
+//! Has the log store that its last write is durable and committed: within an idle tick, and at a
 //! clean stop. A busy log needs neither, because each batch states that of the earlier ones.
 
 use super::Store;
-use zk_types::{Instant, Zxid};
+use core::time::Duration;
+use zk_types::{Instant, ServerId, Zxid};
 
 #[derive(Clone, Default)]
 pub(super) struct Idle {
+    delay: Duration,
     /// The last records that were appended and applied when the wait began.
     seen: (Zxid, Zxid),
     pub(super) appended: Zxid,
     pub(super) deadline: Option<Instant>,
+}
+
+impl Idle {
+    /// A new record waits for the two syncs of that write. Clients write at round periods, such as
+    /// a tick or half of one. So the delay is not round, and differs between servers, which keeps
+    /// a quorum free.
+    pub(super) fn new(me: ServerId, tick: Duration) -> Idle {
+        let turn = u32::try_from(me.0 % 7).expect("it is below 7");
+        Idle {
+            delay: tick / 1_000 * (521 + 13 * turn),
+            ..Idle::default()
+        }
+    }
 }
 
 impl Store {
@@ -24,7 +39,7 @@ impl Store {
     pub(super) fn postpone_idle_write(&mut self, now: Instant) {
         let progress = (self.idle.appended, self.applied.zxid);
         if progress != self.idle.seen {
-            (self.idle.seen, self.idle.deadline) = (progress, Some(now + self.policy.tick));
+            (self.idle.seen, self.idle.deadline) = (progress, Some(now + self.idle.delay));
         }
     }
 
@@ -34,7 +49,7 @@ impl Store {
         if self.idle.deadline.take_if(|at| *at <= now).is_some()
             && !(self.wal).store_commit_point(self.applied.zxid, self.applied.chain)
         {
-            self.idle.deadline = Some(now + self.policy.tick);
+            self.idle.deadline = Some(now + self.idle.delay);
         }
     }
 }

@@ -4,12 +4,14 @@
 use super::deadlines::LeaderLoss;
 use crate::memory::LONG_PATH_BYTES;
 use crate::rule::Rule;
+use crate::sessions::home_of;
 use crate::violation::Violation;
 use core::net::IpAddr;
 use sim_core::internal::{ConnNumber, Micros};
 use sim_model::bytes::{Bytes, Malformed};
 use sim_model::model::code;
 use sim_model::wire::{FrameKind, connect, connected, opcode};
+use sim_script::settings::Locality;
 use sim_script::settings::Settings;
 use std::collections::VecDeque;
 
@@ -204,9 +206,14 @@ impl Connection {
         self.handshake.filter(|_| self.grant.is_none())
     }
 
-    pub(super) fn is_new_read_only_client(&self) -> bool {
-        self.handshake
-            .is_some_and(|it| it.session == 0 && it.accepts_read_only)
+    /// Whether its client accepts read-only mode, and has no session, or one that may be local to
+    /// another server.
+    pub(super) fn needs_a_read_only_session(&self, locality: Locality) -> bool {
+        self.pending_handshake().is_some_and(|it| {
+            let may_be_local =
+                locality != Locality::Global && home_of(it.session) != Some(self.server);
+            it.accepts_read_only && (it.session == 0 || may_be_local)
+        })
     }
 
     pub(super) fn is_read_only(&self) -> bool {

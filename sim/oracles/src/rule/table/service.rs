@@ -251,8 +251,8 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "watches and incomplete requests are within the memory pool after every step, no read fails for memory, and a client that reads its replies is disconnected only if it is a large consumer and the pool is nearly full"
             "runs in which misbehaving clients fill the pool";
         ReadOnlyMode C9 History "read-only mode"
-            "read-only mode begins after its delay, only on a server that has its data, serves only clients that ask for it, and rejects writes and syncs"
-            "every read-only session, and each of its writes";
+            "read-only mode begins after its delay, only on a server that has its data, serves only clients that ask for it, tells a client whose local session was elsewhere to open another, and rejects writes and syncs"
+            "every read-only session, each of its writes, and each handshake without an answer";
     }
     Access {
         Credentials A1 History "credentials"
