@@ -113,7 +113,7 @@ fn assert_contiguous(recovered: &Recovered) {
 fn is_loss(finding: &Finding) -> bool {
     matches!(
         finding,
-        Finding::Damage { .. } | Finding::DamageBelowBase { .. }
+        Finding::Damage { .. } | Finding::DamageBelowBase { .. } | Finding::Gap { .. }
     )
 }
 

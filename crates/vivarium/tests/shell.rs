@@ -190,6 +190,15 @@ fn acls_and_quotas() {
         zk.fails(&["set", "/a", "y"]),
         (1, "Insufficient permission : /a".to_owned())
     );
+    zk.ok(&["create", "/closed", "", "world:anyone:cdrw"]);
+    let (_, refusal) = zk.fails(&["setquota", "-n", "5", "/closed"]);
+    assert!(refusal.contains("needs ADMIN on /closed"), "{refusal}");
+    assert_eq!(zk.ok(&["ls", "/zookeeper/quota"]), "[]\n");
+    assert!(
+        zk.fails(&["setquota", "-n", "5", "/zookeeper"])
+            .1
+            .contains("belongs to the servers")
+    );
     zk.ok(&["create", "/q"]);
     zk.ok(&["setquota", "-n", "5", "/q"]);
     zk.ok(&["setquota", "-B", "100", "/q"]);

@@ -20,6 +20,8 @@ pub(crate) enum Problem {
     Invalid,
     /// The log has no valid record at this offset, although it had one.
     EndsEarly(u64),
+    /// The file is intact, but the records before it are missing.
+    AfterAGap,
     Outdated,
     OtherLog,
 }
@@ -40,6 +42,7 @@ impl fmt::Display for Defect {
                 f,
                 "ends the log too early at byte {offset}: the rest is missing, corrupt or unreadable"
             ),
+            Problem::AfterAGap => f.write_str("follows a log file that is missing or incomplete"),
             Problem::Outdated => f.write_str("is older than the log"),
             Problem::OtherLog => f.write_str("names another log than that in the log directory"),
         }

@@ -85,7 +85,7 @@ fn reports_damage(recovered: &Recovered) -> bool {
     recovered
         .findings
         .iter()
-        .any(|finding| matches!(finding, Finding::Damage { .. }))
+        .any(|finding| matches!(finding, Finding::Damage { .. } | Finding::Gap { .. }))
 }
 
 /// A log with a snapshot in the middle of a segment, and small records before and after it.
@@ -325,9 +325,9 @@ pub(crate) fn a_corrupt_first_header_is_reported_with_its_file() {
     let harness = durable_log(0);
     let file = log_files(&harness.disk).remove(0);
     let (_, recovered, _) = recover(&harness.config, &mut flipped(&harness.disk, &file, 20));
-    let damage = Finding::Damage { file, offset: 0 };
+    let names_it = |it: &_| matches!(it, Finding::Gap { invalid: Some(it), .. } if *it == file);
     assert!(
-        recovered.findings.contains(&damage),
+        recovered.findings.iter().any(names_it),
         "{:?}",
         recovered.findings
     );

@@ -224,3 +224,33 @@ fn a_large_snapshot_is_whole_and_leaves_no_earlier_one_behind() {
     assert_eq!(Wal::identity(&mut disk).unwrap().unwrap().storage_id, 7);
     assert!(contents_of(&open(disk).1) == (Some(state), Vec::new()));
 }
+
+#[test]
+fn a_lost_segment_is_not_blamed_on_its_neighbour() {
+    let (mut log, _) = BlockingLog::open(Volume(MemoryDisk::default(), 1 << 20), 7).unwrap();
+    for _ in 0..100 {
+        log.append(&[7; 4_000]).unwrap();
+        log.sync().unwrap();
+    }
+    let mut whole = log.into_disk().0;
+    let files = whole.list().unwrap().into_iter().map(|(file, _)| file);
+    let segments: Vec<File> = files.filter(|it| it.name.starts_with("log.")).collect();
+    assert!(segments.len() > 4, "{segments:?}");
+    for at in [0, 1] {
+        let (file, next) = (&segments[at], &segments[at + 1]);
+        let mut headless = whole.clone();
+        headless.run(&write(file, 0, &[0; 64])).unwrap();
+        let mut deleted = whole.clone();
+        deleted.run(&DiskOp::Remove { file: file.clone() }).unwrap();
+        for (disk, words) in [
+            (headless, format!("{file} is empty or has a damaged header")),
+            (deleted, format!("the records before {next} are missing")),
+        ] {
+            let error = BlockingLog::open(disk, 7).unwrap_err().to_string();
+            assert!(
+                error.contains(&words) && !error.contains("not valid"),
+                "{error}"
+            );
+        }
+    }
+}

@@ -29,6 +29,10 @@ pub(crate) async fn set(handles: &Handles, call: &Call) -> Result<Answer, Failur
             "cannot set a quota under the path: {ROOT}"
         )));
     }
+    if path == "/zookeeper" || path.starts_with("/zookeeper/") {
+        let why = "cannot set a quota in /zookeeper, which belongs to the servers".to_owned();
+        return Err(Failure::Sentence(why));
+    }
     if path == "/" {
         let why = "cannot set a quota on /; specify a node below it".to_owned();
         return Err(Failure::Sentence(why));
@@ -60,11 +64,12 @@ pub(crate) async fn set(handles: &Handles, call: &Call) -> Result<Answer, Failur
         *limits.field_for_flag(flag) = value;
     }
     if before.is_some() {
-        client
-            .set_data(&node, limits.to_string().as_bytes(), None)
-            .await?;
+        replace_limits(client, path, limits).await?;
+    } else if let Err(failure) = create_with_parents(client, &node, &limits.to_string()).await {
+        // The parents alone would look like a quota. The first failure is the one to report.
+        let _ = delete_empty_ancestors(client, path).await;
+        return Err(with_hint(failure, path));
     } else {
-        create_with_parents(client, &node, &limits.to_string()).await?;
         create_with_parents(client, &stats_node(path), "count=0,bytes=0").await?;
     }
     let usage = read_limits(client, &stats_node(path)).await?;
@@ -116,16 +121,34 @@ pub(crate) async fn delete(handles: &Handles, call: &Call) -> Result<Answer, Fai
         *limits.field_for_flag(flag) = -1;
     }
     if !chosen.is_empty() && limits != Limits::NONE {
-        client
-            .set_data(&node, limits.to_string().as_bytes(), None)
-            .await?;
+        replace_limits(client, path, limits).await?;
         return Ok(Answer::done());
     }
     for node in [node, stats_node(path)] {
-        ignoring(ErrorCode::NoNode, client.delete(&node, None).await)?;
+        let deleted = ignoring(ErrorCode::NoNode, client.delete(&node, None).await);
+        deleted.map_err(|failure| with_hint(failure, path))?;
     }
     delete_empty_ancestors(client, path).await?;
     Ok(Answer::done())
+}
+
+async fn replace_limits(client: &Client, path: &str, limits: Limits) -> Result<(), Failure> {
+    let (node, text) = (limits_node(path), limits.to_string());
+    let written = client.set_data(&node, text.as_bytes(), None).await;
+    written
+        .map(drop)
+        .map_err(|error| with_hint(error.into(), path))
+}
+
+/// The server's error names the quota's own znode, whose ACL is usually not the cause.
+fn with_hint(failure: Failure, path: &str) -> Failure {
+    if let Failure::Request(error) = &failure
+        && error.code() == Some(ErrorCode::NoAuth)
+    {
+        let (error, path) = (error.clone(), path.to_owned());
+        return Failure::QuotaRefused { error, path };
+    }
+    failure
 }
 
 /// Rejects a quota on a znode whose ancestor or descendant has one.

@@ -78,6 +78,7 @@ fn describe(finding: &Finding) -> String {
         }
         Finding::PromiseLost => "the file `promise` is lost".into(),
         Finding::TornTail { .. }
+        | Finding::Gap { .. }
         | Finding::Missing { .. }
         | Finding::SnapshotInvalid { .. }
         | Finding::CopyRepaired { .. }

@@ -23,9 +23,16 @@ impl Defect {
             Finding::Damage { file, offset } => {
                 Some(Defect::new(file.clone(), Problem::EndsEarly(*offset)))
             }
-            Finding::Missing { file } | Finding::SnapshotInvalid { file, .. } => {
-                Some(Defect::lost(access, file.clone()))
+            Finding::Gap {
+                next,
+                invalid: None,
+            } => Some(Defect::new(next.clone(), Problem::AfterAGap)),
+            Finding::Gap {
+                invalid: Some(file),
+                ..
             }
+            | Finding::Missing { file }
+            | Finding::SnapshotInvalid { file, .. } => Some(Defect::lost(access, file.clone())),
             Finding::TornTail { .. }
             | Finding::DamageBelowBase { .. }
             | Finding::CopyRepaired { .. }

@@ -64,6 +64,14 @@ pub enum Finding {
         /// Where the damage starts, in bytes.
         offset: u64,
     },
+    /// Records are missing before an intact segment, and the one before them shows no damage. A
+    /// deleted segment's name is unknown, because some numbers are never used.
+    Gap {
+        /// The first segment after the gap.
+        next: File,
+        /// A segment within the gap that has no valid header.
+        invalid: Option<File>,
+    },
     /// A required file is missing, or cannot be read.
     Missing {
         /// The file.
@@ -107,6 +115,11 @@ impl Finding {
             | Finding::SnapshotInvalid { file, .. }
             | Finding::CopyRepaired { file, .. }
             | Finding::StrayRemoved { file } => file.name = path(file),
+            Finding::Gap { next, invalid } => {
+                for file in invalid.iter_mut().chain([next]) {
+                    file.name = path(file);
+                }
+            }
             Finding::PromiseLost | Finding::ManifestLost => {}
         }
         self
@@ -132,6 +145,21 @@ impl fmt::Display for Finding {
                 f,
                 "{file} is damaged at byte {offset}: a snapshot has these transactions, and nothing is \
                  lost; check the disk"
+            ),
+            Finding::Gap {
+                next,
+                invalid: Some(file),
+            } => write!(
+                f,
+                "{file} is empty or has a damaged header, so the records before {next} are missing"
+            ),
+            Finding::Gap {
+                next,
+                invalid: None,
+            } => write!(
+                f,
+                "the records before {next} are missing: the log file before it was deleted, or its end was \
+                 overwritten"
             ),
             Finding::Missing { file } => write!(f, "{file} is missing or unreadable"),
             Finding::SnapshotInvalid { file, why } => {

@@ -227,9 +227,9 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
         }
         let file = names::segment(self.log.files[at].id.generation);
         let offset = cursor.offset();
-        self.access
-            .findings
-            .push(Finding::DamageBelowBase { file, offset });
+        let finding = self.gap_after(Some((at, offset)), last)?;
+        let finding = finding.unwrap_or(Finding::DamageBelowBase { file, offset });
+        self.access.findings.push(finding);
         self.damage = Some((at, cursor.offset()));
         // The segments before the damage are no longer contiguous with the base.
         let found = self.search_base(cursor, base)?;
@@ -464,7 +464,10 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
         mutant!("unreadable-tail-is-torn", hidden = false);
         let (file, offset) = end_position.unwrap_or_else(|| (self.first_segment(), 0));
         if ends_early || missing || claimed || hidden || may_be_a_copy {
-            self.access.findings.push(Finding::Damage { file, offset });
+            let finding = self.gap_after(end, last)?;
+            self.access
+                .findings
+                .push(finding.unwrap_or(Finding::Damage { file, offset }));
             return Ok(true);
         }
         if trailing == Trailing::Torn {
@@ -473,6 +476,41 @@ impl<'w, 'a, D: Disk> LogScanner<'w, 'a, D> {
                 .push(Finding::TornTail { file, offset });
         }
         Ok(false)
+    }
+
+    /// The finding for a log that ends at `end`, a segment's index and an offset, if a later file is
+    /// the likely cause. An operator would otherwise suspect, or replace, a file that is whole.
+    fn gap_after(
+        &mut self,
+        end: Option<(usize, u64)>,
+        last: RecordId,
+    ) -> Result<Option<Finding>, RecoveryError<D::Error>> {
+        let manifest = self.log.manifest;
+        let later = &self.log.files[end.map_or(0, |(at, _)| at + 1)..];
+        let is_alive = |file: &SegmentFile| matches!(file.status(manifest), Status::Alive(_));
+        let (between, rest) =
+            later.split_at(later.iter().position(is_alive).unwrap_or(later.len()));
+        let Some(next) = rest
+            .first()
+            .filter(|it| it.header.is_some_and(|it| it.previous.zxid > last.zxid))
+        else {
+            return Ok(None);
+        };
+        let invalid = between
+            .iter()
+            .find(|it| it.status(manifest) == Status::Unwritten);
+        let name = |file: &SegmentFile| names::segment(file.id.generation);
+        let gap = Finding::Gap {
+            next: name(next),
+            invalid: invalid.map(name),
+        };
+        let Some((at, offset)) = end else {
+            return Ok(Some(gap));
+        };
+        let has_room = self.log.files[at].id.generation + 1 < next.id.generation;
+        let is_clean = has_room
+            && self.scan_trailing_from(&mut self.cursor(at, offset), last)? == Trailing::None;
+        Ok(is_clean.then_some(gap))
     }
 
     /// Whether an unreadable block may hold the record after `end`, a segment's index and an

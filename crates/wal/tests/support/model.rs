@@ -188,6 +188,7 @@ impl Model {
                 Finding::PromiseLost if self.repair == Repair::Nobody => {}
                 Finding::Damage { .. }
                 | Finding::DamageBelowBase { .. }
+                | Finding::Gap { .. }
                 | Finding::Missing { .. }
                 | Finding::SnapshotInvalid { .. }
                 | Finding::PromiseLost
