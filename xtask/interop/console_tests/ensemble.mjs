@@ -43,6 +43,15 @@ await check('fits a phone', near.url, async (page) => {
   }
 });
 
+await check('finds a session by its ID in decimal or in upper case', near.url, async (page) => {
+  await signIn(page);
+  for (const id of [BigInt.asIntN(64, BigInt(remote.session)), remote.session.toUpperCase()]) {
+    await page.evaluate((hash) => (location.hash = hash), `#/sessions/${id}`);
+    await sees(page, '#session', new RegExp(`Session ${remote.session}.*${path}`));
+    await page.getByRole('link', { name: 'Close', exact: true }).click();
+  }
+});
+
 await check("evicts another server's session", `${near.url}#/sessions`, async (page) => {
   await sees(page, '#session-list', local.session);
   await signIn(page);
@@ -66,8 +75,14 @@ await check('shows a killed leader within two seconds', near.url, async (page) =
   return `${tookMs} ms`;
 });
 
+await ask(`kill ${far.address}`);
+await check('signs in without a leader', near.url, async (page) => {
+  await sees(page, '#health', 'No leader');
+  await signIn(page);
+  await sees(page, '#health', 'No leader');
+});
+
 await check('says when there is no quorum, and when its own server is gone', near.url, async (page) => {
-  await ask(`kill ${far.address}`);
   await sees(page, '#health', 'No leader');
   await page.locator('.health code').first().waitFor();
   assert.doesNotMatch(await page.innerText('.health'), /`/);

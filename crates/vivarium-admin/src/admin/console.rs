@@ -15,6 +15,7 @@ mod viewer;
 mod writer;
 mod znodes;
 
+use super::json::field;
 use super::{Admin, answer, origin};
 use crate::http::{Body, Method, Request, Response};
 pub(super) use viewer::Viewer;
@@ -43,6 +44,11 @@ pub(super) async fn serve(admin: &Admin, request: &Request, body: &mut Body) -> 
     }
     let json = |fields| answer(200, fields);
     let outcome = match (route, request.method) {
+        // Signing in needs no leader, because an operator must see why there is none.
+        ("sign-in", Method::Get) => {
+            let user = viewer::credentials(admin, request).await;
+            user.map(|(user, _)| json(vec![field("user", user)]))
+        }
         ("status", Method::Get) => ensemble::status(admin).await,
         ("top", Method::Get) => ensemble::top(admin, request).await,
         ("evict", Method::Post) => ensemble::evict(admin, request).await.map(json),

@@ -10,7 +10,9 @@ use crate::admin::operation::Operation;
 use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
-use vivarium_client::{Acl, Auth, Client, ConnectSettings, Error, MultiError, MultiOp};
+use vivarium_client::{
+    Acl, Auth, Client, ClientError, ConnectSettings, Error, MultiError, MultiOp,
+};
 use zk_types::{ErrorCode, Zxid};
 
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -114,18 +116,31 @@ impl Change<'_> {
         Failure::refused(code, format!("nothing was changed, because {why}"))
     }
 
+    /// Says what the user asked for, and not which requests that took.
     fn failure(&self, error: Option<MultiError>) -> Failure {
-        match error.filter(|error| !error.is_outcome_unknown()) {
-            None => Failure::unconfirmed(),
-            Some(MultiError::Whole(error)) => match error.code() {
-                Some(code) => Failure::refused(code, error.to_string()),
-                None => Failure::new(400, error.to_string()),
-            },
-            Some(MultiError::Part { path, code, .. }) => {
+        let path = self.operation.path.as_deref().unwrap_or_default();
+        let cause = match error.filter(|error| !error.is_outcome_unknown()) {
+            None => return Failure::unconfirmed(),
+            Some(MultiError::Whole(error)) => error.cause,
+            Some(MultiError::Part { code, .. }) => {
                 self.operation.log_denial();
-                Failure::refused(code, format!("cannot change {path}: {code}"))
+                ClientError::Server(code)
             }
-        }
+        };
+        let verb = match self.operation.name {
+            "setData" => "save",
+            "setAcl" => "save the ACL of",
+            verb => verb,
+        };
+        let ClientError::Server(code) = cause else {
+            return Failure::new(400, format!("cannot {verb} {path}: {cause}"));
+        };
+        let why = if code == ErrorCode::BadArguments && verb == "delete" {
+            "it belongs to the servers".to_owned()
+        } else {
+            code.to_string()
+        };
+        Failure::refused(code, format!("cannot {verb} {path}: {why}"))
     }
 }
 

@@ -43,7 +43,7 @@ export const isSignedIn = () => authorization !== '';
 export async function authenticate(user, password) {
   // A header is a string of bytes.
   const header = String.fromCharCode(...new TextEncoder().encode(`digest ${user}:${password}`));
-  await get('stat', { path: '/' }, { headers: { authorization: header }, signal: AbortSignal.timeout(DIALOG_TIMEOUT_MS) });
+  await get('sign-in', {}, { headers: { authorization: header }, signal: AbortSignal.timeout(DIALOG_TIMEOUT_MS) });
   authorization = header;
 }
 
@@ -100,5 +100,8 @@ async function request(url, options, parse) {
   return answer;
 }
 
-/** @param {string} message */
-const sentence = (message) => message.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase()).replace(/\.?$/, '.');
+/** A message that ends in a shell command gets no full stop, so that the command can be copied. @param {string} message */
+function sentence(message) {
+  const text = message.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase());
+  return text.includes(' | ') ? text : text.replace(/\.?$/, '.');
+}

@@ -119,6 +119,11 @@ export class Listing {
     const [after, began] = [this.#cursors.at(-1), performance.now()];
     /** @type {Page} */
     const page = await get('list', { path, filter, ...(after && { after }) });
+    // Clients have deleted this page and all after it.
+    if (after && page.znodes.length === 0 && after === this.#cursors.at(-1)) {
+      this.#cursors = [];
+      return this.#scan();
+    }
     this.#scanAt = began + Math.min((performance.now() - began) * PAUSE_FACTOR, page.scanned_bytes / SCANNED_BYTES_PER_MS);
     return page;
   }

@@ -44,10 +44,16 @@ let paths = pathsOf(selected);
 
 /** @param {string} path `/`, or `/` and a session's ID. */
 export function open(path) {
-  selected = path.slice(1);
+  selected = canonicalId(path.slice(1));
   paths = pathsOf(selected);
   draw();
   if (selected) byId('session').focus();
+}
+
+/** Logs and other tools show a session's ID in decimal, with a sign, or in upper case. @param {string} text */
+function canonicalId(text) {
+  const isNumber = /^(-?\d+|0x[\da-f]+)$/i.test(text);
+  return isNumber ? `0x${BigInt.asUintN(64, BigInt(text)).toString(16)}` : text;
 }
 
 export async function refresh() {
