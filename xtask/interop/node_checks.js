@@ -196,10 +196,8 @@ check('children, subtrees, and their removal', async (world) => {
     assert.deepStrictEqual(children.sort(), ['b', 'd']);
     assert.deepStrictEqual([stat.cversion, stat.numChildren], [2, 2]);
     await refused(zk.remove(world.root + '/a'), Exception.NOT_EMPTY);
-    // This client lists and removes two levels only, whatever their names say.
-    const all = await zk.listSubTreeBFS(world.root + '/a/b');
-    assert.deepStrictEqual(all, [world.root + '/a/b', world.root + '/a/b/c']);
-    await zk.removeRecursive(world.root + '/a/b');
+    const all = await zk.listSubTreeBFS(world.root + '/a');
+    assert.deepStrictEqual(all.sort(), ['/a', '/a/b', '/a/b/c', '/a/d'].map((path) => world.root + path));
     await zk.removeRecursive(world.root + '/a');
     assert.deepStrictEqual((await zk.getChildren(world.root))[0], []);
 });

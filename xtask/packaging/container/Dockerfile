@@ -1,6 +1,7 @@
 # An image that takes the place of zookeeper or bitnami/zookeeper. From the root of the repository:
 #   docker build -f xtask/packaging/container/Dockerfile -t localhost/vivarium:0.2.0 .
-FROM rust:1-bookworm AS build
+# Debian 12, so that the binary also runs on hosts with its older glibc.
+FROM rust:1.100-bookworm AS build
 WORKDIR /source
 COPY . .
 # For `vivarium version`: --build-arg VIVARIUM_COMMIT=$(git rev-parse --short=8 HEAD)

@@ -4,16 +4,15 @@ use crate::ensemble::Ensemble;
 use crate::process::{exists, output, program, target};
 use anyhow::{Context, Result, ensure};
 use std::env;
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// The newest release whose dependencies Maven can resolve: the parent POM of 3.9.6 is not
-/// published.
-pub(crate) const VERSION: &str = "3.9.5";
-/// The newest release, which the benchmarks run with the libraries of [`VERSION`].
-const NEWEST: &str = "3.9.6";
+/// The release that tests and benchmarks compare with.
+pub(crate) const VERSION: &str = "3.10.0";
+/// The last release of the line before it, from which most users migrate.
+pub(crate) const PREVIOUS: &str = "3.9.7";
 
 const POM: &str = r#"<project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
@@ -30,6 +29,18 @@ const POM: &str = r#"<project xmlns="http://maven.apache.org/POM/4.0.0">
         <exclusion><groupId>log4j</groupId><artifactId>*</artifactId></exclusion>
         <exclusion><groupId>org.slf4j</groupId><artifactId>*</artifactId></exclusion>
       </exclusions>
+    </dependency>
+    <!-- TLS needs Netty, which is optional since 3.10. -->
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-handler</artifactId>
+      <version>4.1.141.Final</version>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-transport-native-epoll</artifactId>
+      <version>4.1.141.Final</version>
+      <classifier>linux-x86_64</classifier>
     </dependency>
     <dependency>
       <groupId>commons-cli</groupId>
@@ -76,10 +87,17 @@ const BENCH_FLAGS: [&str; 1] = ["-XX:MaxRAMPercentage=33"];
 /// How long a Java server may take to serve on a busy machine.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The directory of Apache's server and shell jars, fetched on first use. Set `APACHE` to choose
-/// another version.
+/// [`VERSION`], unless the variable `APACHE` names another release.
+pub(crate) fn version() -> String {
+    env::var("APACHE").unwrap_or_else(|_| VERSION.to_owned())
+}
+
+/// The directory of Apache's server and shell jars, fetched on first use.
 pub(crate) fn jars() -> Result<PathBuf> {
-    let version = env::var("APACHE").unwrap_or_else(|_| VERSION.to_owned());
+    jars_of(&version())
+}
+
+fn jars_of(version: &str) -> Result<PathBuf> {
     ensure!(exists("java"), "there is no java: install Java 25 or newer");
     let folder = target().join("interop").join(format!("apache-{version}"));
     let complete = folder.join("complete");
@@ -95,7 +113,7 @@ pub(crate) fn jars() -> Result<PathBuf> {
             fs::remove_dir_all(&jars)?;
         }
         fs::create_dir_all(&folder)?;
-        fs::write(folder.join("pom.xml"), POM.replace("VERSION", &version))?;
+        fs::write(folder.join("pom.xml"), POM.replace("VERSION", version))?;
         output(
             program("mvn")
                 .current_dir(&folder)
@@ -108,45 +126,23 @@ pub(crate) fn jars() -> Result<PathBuf> {
     Ok(jars)
 }
 
-/// The version and the class path for benchmarks: the newest release, unless the variable `APACHE`
-/// names another.
-pub(crate) fn newest() -> Result<(String, OsString)> {
-    let libraries = jars()?.join("*");
-    if let Ok(version) = env::var("APACHE") {
-        return Ok((version, libraries.into()));
-    }
-    let folder = target().join("bench").join(format!("apache-{NEWEST}"));
-    fs::create_dir_all(&folder)?;
-    for name in ["zookeeper", "zookeeper-jute"] {
-        if !folder.join(format!("{name}-{NEWEST}.jar")).is_file() {
-            output(
-                program("mvn")
-                    .current_dir(&folder)
-                    .args(["--quiet", "--batch-mode", "dependency:copy"])
-                    .arg(format!("-Dartifact=org.apache.zookeeper:{name}:{NEWEST}"))
-                    .arg("-DoutputDirectory=."),
-            )
-            .with_context(|| format!("Maven cannot fetch Apache ZooKeeper {NEWEST}"))?;
-        }
-    }
-    // Java takes each class from the first entry that has it.
-    let class_path = env::join_paths([folder.join("*"), libraries])?;
-    Ok((NEWEST.to_owned(), class_path))
-}
-
 /// The command that starts an Apache server when followed by the path of its `zoo.cfg`.
-pub(crate) fn command() -> Result<Vec<OsString>> {
+pub(crate) fn command(version: &str) -> Result<Vec<OsString>> {
     let mut args = vec![OsString::from("java")];
     args.extend(TEST_FLAGS.iter().chain(&LOGGING).map(OsString::from));
-    args.extend(["-cp".into(), jars()?.join("*").into(), MAIN.into()]);
+    args.extend([
+        "-cp".into(),
+        jars_of(version)?.join("*").into(),
+        MAIN.into(),
+    ]);
     Ok(args)
 }
 
 /// Like [`command`], for benchmarks: with fsync, the default garbage collector and a large heap.
-pub(crate) fn bench_command(class_path: &OsStr) -> Vec<OsString> {
+pub(crate) fn bench_command(jars: &Path) -> Vec<OsString> {
     let mut args = vec![OsString::from("java")];
     args.extend(BENCH_FLAGS.iter().chain(&LOGGING).map(OsString::from));
-    args.extend(["-cp".into(), class_path.into(), MAIN.into()]);
+    args.extend(["-cp".into(), jars.join("*").into(), MAIN.into()]);
     args
 }
 
@@ -156,12 +152,14 @@ pub(crate) struct Settings<'a> {
     pub(crate) lines: &'a str,
     /// System properties as (full name, value).
     pub(crate) properties: &'a [(&'a str, &'a str)],
+    /// The release, if not [`version`].
+    pub(crate) version: Option<&'a str>,
 }
 
 /// Starts `size` Apache servers, or a standalone one if it is 1, and waits until they serve.
 /// Dropping the ensemble removes its data and logs.
 pub(crate) fn start(name: &str, size: usize, settings: Settings<'_>) -> Result<Ensemble> {
-    let mut command = command()?;
+    let mut command = command(settings.version.unwrap_or(&version()))?;
     let properties = settings.properties.iter();
     let flags = properties.map(|(name, value)| format!("-D{name}={value}").into());
     // JVM flags must precede the main class, which is the last argument.

@@ -61,7 +61,7 @@ const POLL: Duration = Duration::from_millis(10);
 pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     let player = binary("real", "VIVARIUM_PLAYER")?;
     let command = if options.apache {
-        apache::command()?
+        apache::command(&apache::version())?
     } else {
         vec![binary("vivarium", "VIVARIUM")?.into(), "serve".into()]
     };

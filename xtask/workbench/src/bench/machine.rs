@@ -11,7 +11,7 @@ use std::{env, fs};
 pub(super) fn about(programs: &Programs) -> Vec<(&'static str, String)> {
     let stdout_of = |name: &str, arguments: &[&str]| output(program(name).args(arguments)).ok();
     let folder = target().display().to_string();
-    let apache = programs.apache.as_ref().map(|(version, _)| version.clone());
+    let apache = programs.apache.is_some().then(crate::apache::version);
     let java = apache
         .as_ref()
         .and_then(|_| stdout_of("java", &["--version"]));

@@ -79,8 +79,8 @@ pub(super) struct Programs {
     vivarium: Option<PathBuf>,
     pub(super) other: Option<PathBuf>,
     load: Option<PathBuf>,
-    /// The version and the class path.
-    pub(super) apache: Option<(String, OsString)>,
+    /// The directory of Apache's jars.
+    pub(super) apache: Option<PathBuf>,
     pub(super) etcd: Option<Etcd>,
     has_raft_libraries: bool,
     has_okaywal: bool,
@@ -103,7 +103,7 @@ impl Programs {
         };
         let report = |product: Product| move |why| eprintln!("bench: skipping {product}: {why:#}");
         if is_needed(Product::Apache) {
-            programs.apache = apache::newest().map_err(report(Product::Apache)).ok();
+            programs.apache = apache::jars().map_err(report(Product::Apache)).ok();
         }
         if is_needed(Product::Etcd) {
             programs.etcd = Etcd::find().map_err(report(Product::Etcd)).ok();
@@ -172,7 +172,7 @@ impl Programs {
         match product {
             Product::Vivarium => self.vivarium.as_deref().map(serve),
             Product::Baseline => self.other.as_deref().map(serve),
-            Product::Apache => Some(apache::bench_command(&self.apache.as_ref()?.1)),
+            Product::Apache => Some(apache::bench_command(self.apache.as_ref()?)),
             Product::Etcd
             | Product::RaftRs
             | Product::Openraft

@@ -49,6 +49,7 @@ impl Pair {
         let settings = apache::Settings {
             lines: &lines,
             properties: &[reaper_interval],
+            version: None,
         };
         let apache = apache::start(&name, servers, settings)?;
         let addresses = [

@@ -23,11 +23,11 @@ const KERBEROS: [&str; 9] = [
 /// Artifacts for Maven: `group:artifact:version`.
 const CURATOR: [&str; 3] = [
     "org.apache.curator:curator-recipes:5.9.0",
-    "org.apache.zookeeper:zookeeper:3.9.6",
+    "org.apache.zookeeper:zookeeper:3.9.7",
     "org.slf4j:slf4j-nop:2.0.20",
 ];
 
-const NODE: &str = "node-zookeeper-client@1.1.3";
+const NODE: &str = "node-zookeeper-client@1.2.1";
 const PLAYWRIGHT: &str = "playwright-core@1.66.1";
 
 const GO: &str = "github.com/go-zookeeper/zk";
@@ -53,7 +53,7 @@ path = "SOURCES/zookeeper_client_tls.rs"
 [dependencies]
 tokio = { version = "1", features = ["full"] }
 zookeeper-async = "=5.0.0"
-zookeeper-client = { version = "=0.11.2", features = ["tokio", "tls"] }
+zookeeper-client = { version = "=0.11.3", features = ["tokio", "tls"] }
 
 [workspace]
 "#;
@@ -77,7 +77,7 @@ pub(super) fn clickhouse() -> Result<PathBuf> {
 
 /// A Python that has Patroni and kazoo.
 pub(super) fn patroni() -> Result<PathBuf> {
-    python("patroni", &["patroni==4.1.6", KAZOO])
+    python("patroni", &["patroni==5.0.0", KAZOO])
 }
 
 /// The interpreter of a Python with kazoo and the libraries for SASL.
@@ -114,8 +114,7 @@ fn python(name: &str, packages: &[&str]) -> Result<PathBuf> {
     );
     let folder = folder()?.join(name);
     let python = folder.join("bin/python");
-    let complete = folder.join("complete");
-    if !complete.is_file() {
+    if must_install(&folder, packages)? {
         println!("installing {}", packages.join(", "));
         output(program("python3").args(["-m", "venv"]).arg(&folder))?;
         output(
@@ -124,7 +123,7 @@ fn python(name: &str, packages: &[&str]) -> Result<PathBuf> {
                 .args(packages),
         )
         .context("pip does not install it")?;
-        fs::write(complete, "")?;
+        fs::write(folder.join("complete"), packages.join("\n"))?;
     }
     Ok(python)
 }
@@ -195,8 +194,7 @@ pub(super) fn jars(name: &str, artifacts: &[&str]) -> Result<PathBuf> {
         "there is no javac: install a JDK 25 or newer"
     );
     let folder = folder()?.join(name);
-    let complete = folder.join("complete");
-    if !complete.is_file() {
+    if must_install(&folder, artifacts)? {
         ensure!(
             exists("mvn"),
             "there is no mvn: install Maven, which fetches {name}"
@@ -211,7 +209,7 @@ pub(super) fn jars(name: &str, artifacts: &[&str]) -> Result<PathBuf> {
                 .arg("-DoutputDirectory=jars"),
         )
         .with_context(|| format!("Maven does not fetch {name}"))?;
-        fs::write(complete, "")?;
+        fs::write(folder.join("complete"), artifacts.join("\n"))?;
     }
     Ok(folder.join("jars"))
 }
@@ -253,8 +251,7 @@ fn node_modules(name: &str, packages: &[&str]) -> Result<PathBuf> {
         );
     }
     let folder = folder()?.join(name);
-    let complete = folder.join("complete");
-    if !complete.is_file() {
+    if must_install(&folder, packages)? {
         println!("installing {}", packages.join(", "));
         fs::create_dir_all(&folder)?;
         fs::write(folder.join("package.json"), "{ \"private\": true }\n")?;
@@ -266,7 +263,7 @@ fn node_modules(name: &str, packages: &[&str]) -> Result<PathBuf> {
                 .args(packages),
         )
         .context("npm does not install it")?;
-        fs::write(complete, "")?;
+        fs::write(folder.join("complete"), packages.join("\n"))?;
     }
     Ok(folder.join("node_modules"))
 }
@@ -340,6 +337,16 @@ fn copy_sources(from: &Path, name: &str) -> Result<PathBuf> {
         fs::write(complete, "")?;
     }
     Ok(folder)
+}
+
+/// Whether `folder` lacks these packages. Removes what it has instead, such as other versions.
+fn must_install(folder: &Path, packages: &[&str]) -> Result<bool> {
+    let installed = fs::read_to_string(folder.join("complete"));
+    let differs = installed.ok() != Some(packages.join("\n"));
+    if differs && folder.exists() {
+        fs::remove_dir_all(folder)?;
+    }
+    Ok(differs)
 }
 
 fn folder() -> Result<PathBuf> {

@@ -71,6 +71,7 @@ fn transcripts(
     let settings = Settings {
         lines: &transport.config(CONFIG_LINES),
         properties: &[("zookeeper.extendedTypesEnabled", "true")],
+        version: None,
     };
     let apache = apache::start("c", 3, settings)?;
     let address = apache.clients()[0].to_string();

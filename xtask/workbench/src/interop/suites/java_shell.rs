@@ -60,6 +60,7 @@ pub(in super::super) fn run(
     let settings = Settings {
         lines: &transport.config(CONFIG_LINES),
         properties: &[("zookeeper.extendedTypesEnabled", "true")],
+        version: None,
     };
     let apache = apache::start("java-shell", 3, settings)?;
     let address = apache.clients()[0].to_string();

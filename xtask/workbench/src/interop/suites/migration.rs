@@ -30,6 +30,8 @@ struct Run<'r> {
     /// Lines for the servers of both sides.
     lines: &'r str,
     fault: Option<Fault>,
+    /// Apache's release, if not the usual one.
+    version: Option<&'r str>,
 }
 
 pub(in super::super) fn run(seeds: Option<Range<u64>>, report: &mut Report) -> Result<()> {
@@ -47,6 +49,7 @@ pub(in super::super) fn run(seeds: Option<Range<u64>>, report: &mut Report) -> R
                 sessions: 20,
                 lines: "",
                 fault: Some(fault),
+                version: None,
             };
             migrate(&run, &writers, report)?;
         }
@@ -57,6 +60,7 @@ pub(in super::super) fn run(seeds: Option<Range<u64>>, report: &mut Report) -> R
         sessions: 200,
         lines: "",
         fault: None,
+        version: None,
     };
     migrate(&whole, &writers, report)?;
     println!("        the same with TLS between all servers");
@@ -64,9 +68,16 @@ pub(in super::super) fn run(seeds: Option<Range<u64>>, report: &mut Report) -> R
         nodes: 2_000,
         sessions: 20,
         lines: &tls_settings()?,
-        fault: None,
+        ..whole
     };
-    migrate(&encrypted, &writers, report)
+    migrate(&encrypted, &writers, report)?;
+    println!("        from Apache {}", apache::PREVIOUS);
+    let previous = Run {
+        lines: "",
+        version: Some(apache::PREVIOUS),
+        ..encrypted
+    };
+    migrate(&previous, &writers, report)
 }
 
 /// The names and commands of the writers in other languages.
@@ -120,6 +131,7 @@ fn migrate(run: &Run<'_>, writers: &[(&str, String)], report: &mut Report) -> Re
     let lines = format!("maxClientCnxns=0\n{}", run.lines);
     let settings = Settings {
         lines: &lines,
+        version: run.version,
         ..Settings::default()
     };
     let old = apache::start("migration", 3, settings)?;
