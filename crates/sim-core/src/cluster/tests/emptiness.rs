@@ -30,7 +30,7 @@ fn a_test_may_end_with_a_pending_command() {
 fn a_task_that_has_not_returned_fails_unless_it_was_ended() {
     let unfinished = |seed| {
         let mut cluster = Cluster::<Tickets>::new(seed, 1);
-        cluster.spawn(async |_| zab_driver::runtime::sleep(ms(100)).await);
+        cluster.spawn(async |_| std::future::pending::<()>().await);
         cluster.run_for(ms(10));
         cluster
     };

@@ -114,6 +114,7 @@ export class Listing {
     return { ...page, znodes, total: page.total - (page.znodes.length - znodes.length) };
   }
 
+  /** @returns {Promise<Page>} */
   async #scan() {
     const { path, filter } = this;
     const [after, began] = [this.#cursors.at(-1), performance.now()];
