@@ -28,7 +28,7 @@ Usage: cargo xtask tidy [--quick | --lints]
   --lints   Of those, run only clippy and the build without the standard library.";
 
 /// The sans-IO crates, which may not use clocks, sockets, files or threads.
-const PURE: [&str; 18] = [
+const PURE: [&str; 20] = [
     "zk-types",
     "auth",
     "jute",
@@ -39,6 +39,8 @@ const PURE: [&str; 18] = [
     "zab-core",
     "wal",
     "quorum-proto",
+    "zab-links",
+    "zab-store",
     "zab-node",
     "replica",
     "client-core",

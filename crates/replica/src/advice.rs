@@ -5,7 +5,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt::Display;
-use zab_node::links::Need;
+use zab_links::Need;
 use zk_types::{ServerId, mutant};
 
 /// The cause of a wait and its remedy, as a sentence about "this server".

@@ -98,7 +98,7 @@ impl MemoryBudget {
         self.log_share(6)
     }
 
-    /// See [`zab_node::store::SnapshotPolicy::log_lead_bytes`].
+    /// See [`zab_store::SnapshotPolicy::log_lead_bytes`].
     pub(crate) fn log_lead(self) -> Option<u64> {
         self.limit.map(|limit| limit / 32)
     }

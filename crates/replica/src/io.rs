@@ -12,7 +12,7 @@ use auth::PeerKerberosAnswer;
 use core::net::IpAddr;
 use wal::{Directory, DiskTask, FreeSpace, TaskId, VectoredTask};
 use zab_core::LinkId;
-use zab_node::links::{PeerKerberosToken, PeerPort};
+use zab_links::{PeerKerberosToken, PeerPort};
 use zk_types::{ErrorCode, ServerId, SessionId, VectoredBytes, Zxid};
 use znode_tree::RestoreStep;
 

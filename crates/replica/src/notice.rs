@@ -24,7 +24,7 @@ use core::time::Duration;
 use wal::File;
 use zab_core::io::Note;
 use zab_core::{LinkId, Role};
-use zab_node::links::{Need, Rejection, Waiting};
+use zab_links::{Need, Rejection, Waiting};
 use zk_types::{Membership, ServerId, SessionId, Zxid};
 use znode_tree::{HighSequence, QuotaPassed};
 
@@ -254,7 +254,7 @@ pub enum Notice {
     /// The files that were not whole have changed. [`crate::io::Output::Restart`] follows.
     RestartNeeded,
     /// The shell does not keep its contract.
-    ShellMistake(zab_node::ShellMistake),
+    ShellMistake(zab_links::ShellMistake),
     /// A setting is dangerous or contradicts another. Reported at the start; see
     /// [`crate::Settings::check`].
     UnsafeSetting(crate::SettingsError),

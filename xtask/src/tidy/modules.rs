@@ -12,11 +12,13 @@ use std::fs;
 use xtask::root;
 
 /// Crates whose modules are checked.
-const CHECKED_CRATES: [&str; 14] = [
+const CHECKED_CRATES: [&str; 16] = [
     "replica",
     "znode-tree",
     "zab-core",
+    "zab-links",
     "zab-node",
+    "zab-store",
     "shell-core",
     "shell-std",
     "watch",

@@ -19,10 +19,11 @@ use std::sync::Mutex;
 use std::{env, fs, thread};
 
 /// The crates of which runs must reach most lines.
-const CRATES: [&str; 8] = [
+const CRATES: [&str; 9] = [
     "replica",
     "zab-core",
-    "zab-node",
+    "zab-links",
+    "zab-store",
     "wal",
     "znode-tree",
     "ops-core",

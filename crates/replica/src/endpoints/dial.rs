@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 use core::time::Duration;
 use zab_core::LinkId;
-use zab_node::links::PeerPort;
+use zab_links::PeerPort;
 use zk_types::{Instant, MemberAddress, ServerId, mutant};
 
 /// A route counts as blocked once dials have waited this long without an answer. Most firewalls

@@ -10,7 +10,7 @@ use core::time::Duration;
 use quorum_proto::{Handshake, Hello, PeerFrame, PortKind};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use zab_node::links::{Effect, accepted_link};
+use zab_links::{Effect, accepted_link};
 
 const ME: ServerId = ServerId(1);
 

@@ -15,7 +15,7 @@ use apache_peer::{Input as PeerInput, Observer, Output as PeerOutput};
 use core::time::Duration;
 use ops_core::finish::{CUTOVER_ZNODE, is_cutover};
 use zab_core::LinkId;
-use zab_node::links::PeerPort;
+use zab_links::PeerPort;
 use zk_types::{Instant, mutant};
 use znode_tree::TreeConfig;
 

@@ -7,7 +7,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
-use zab_node::links::Need;
+use zab_links::Need;
 use zk_types::{PeerRole, ServerId};
 
 /// A line for a log, to follow the server's name: `server 1: took a snapshot at zxid 0x2a`. It may

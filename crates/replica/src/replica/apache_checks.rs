@@ -14,7 +14,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use zab_core::Role;
 use zab_core::io::{Input as ZabInput, Message};
-use zab_node::links::Need;
+use zab_links::Need;
 use zk_types::{Zxid, mutant};
 
 #[derive(Clone)]

@@ -14,7 +14,7 @@ use crate::leader::{Effect, Submission};
 use crate::notice::Notice;
 use alloc::vec::Vec;
 use zab_core::{LearnerSummary, Role};
-use zab_node::links::Links;
+use zab_links::Links;
 use zk_proto::Request;
 use zk_types::{ErrorCode, Instant, Membership, ServerId, SessionId, mutant};
 

@@ -1,7 +1,7 @@
 //! Notices a shell that omits an input which the server depends on.
 
 use crate::api::ConnId;
-use zab_node::{OwedInput, ShellMistake, TimeoutCheck};
+use zab_links::{OwedInput, ShellMistake, TimeoutCheck};
 use zk_types::Instant;
 
 #[derive(Clone, Default)]

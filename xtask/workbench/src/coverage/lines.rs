@@ -14,16 +14,12 @@ const PRINTING: [&str; 2] = [
     "replica/src/report/connection.rs",
 ];
 
-/// Excluded because the ZooKeeper server does not use it. The tests of `sim-core` cover it.
-const NODE: &str = "zab-node/src/node";
-
 /// The LCOV records of the files that count, with their paths below `crates/`.
 pub(super) fn measured_files(lcov: &str) -> impl Iterator<Item = (&str, &str)> {
     lcov.split("SF:").skip(1).filter_map(|record| {
         let path = record.lines().next()?;
         let path = path.rsplit_once("crates/").map_or(path, |(_, path)| path);
-        let is_excluded =
-            path.starts_with(NODE) || PRINTING.iter().any(|start| path.starts_with(start));
+        let is_excluded = PRINTING.iter().any(|start| path.starts_with(start));
         (!is_excluded).then_some((path, record))
     })
 }

@@ -9,7 +9,7 @@ use alloc::sync::Arc;
 use auth::AuthRules;
 use wal::{Repair, WalConfig};
 use zab_core::{DiskMark, Ensemble};
-use zab_node::store::SnapshotPolicy;
+use zab_store::SnapshotPolicy;
 use znode_tree::TreeConfig;
 
 /// The store and the links take their timeouts and limits from these settings too.

@@ -23,7 +23,7 @@ pub struct Waiting {
 ///
 /// Only a ZooKeeper server reports [`Membership`](Self::Membership), [`Memory`](Self::Memory) and
 /// the reasons from [`Migration`](Self::Migration) to [`NewerImport`](Self::NewerImport). A
-/// [`crate::Node`] never does, and only it reports [`Repair`](Self::Repair).
+/// `Node` never does, and only it reports [`Repair`](Self::Repair).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Need {
@@ -35,13 +35,13 @@ pub enum Need {
         missing: usize,
     },
     /// Too few members have their data to form a majority, even if all unreachable ones return. One
-    /// that has it must bootstrap a new ensemble ([`wal::Wal::refound`]).
+    /// that has it must bootstrap a new ensemble (`wal::Wal::refound`).
     Refounding {
         /// The members with intact data.
         intact: Vec<ServerId>,
     },
     /// The member list has been edited, and too few of the voters that the data names take part.
-    /// To go on without them, see [`wal::Wal::refound`].
+    /// To go on without them, see `wal::Wal::refound`.
     FormerVoters {
         /// Those that are missing.
         servers: Vec<ServerId>,
@@ -98,9 +98,8 @@ pub enum Need {
         imported: Zxid,
     },
     /// This server's files are not whole. It needs the rest of them, or a leader's data.
-    #[non_exhaustive]
     NotWhole {
-        /// See [`wal::Defect`].
+        /// See `wal::Defect`.
         defect: String,
         /// What it needs if the rest is lost.
         besides: Box<Need>,
@@ -125,11 +124,10 @@ pub enum Need {
     /// This server's files were not whole, and have changed. It must start again.
     Restart,
     /// This server has lost its vote, and knows of no other voter whose leader could give it back.
-    /// They must be listed. If they are gone for good, see [`wal::Wal::refound_with_losses`].
+    /// They must be listed. If they are gone for good, see `wal::Wal::refound_with_losses`.
     OtherVoters,
-    /// This node [is contradicted](crate::Node::is_contradicted), and an operator must replace its
+    /// This node is contradicted (`Node::is_contradicted`), and an operator must replace its
     /// state.
-    #[non_exhaustive]
     Repair {
         /// The record after which the states were compared.
         zxid: Zxid,

@@ -99,7 +99,6 @@ pub struct Store {
 
 /// An action from [`Store::poll_effect`]. Carry them out in order.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Effect {
     /// Pass an input to the protocol.
     Zab(ZabInput),
@@ -147,7 +146,6 @@ pub enum Effect {
     /// after a pause.
     SnapshotRefused(String),
     /// A leader is there, so the files that were not whole have been renamed.
-    #[non_exhaustive]
     OldFilesSetAside {
         /// The prefix of their new names.
         prefix: String,
@@ -275,7 +273,8 @@ impl Store {
 
     /// Makes the record that is being applied count as this many towards the next snapshot, but at
     /// least as one.
-    pub(crate) fn count_as_records(&mut self, count: u32) {
+    #[doc(hidden)]
+    pub fn count_as_records(&mut self, count: u32) {
         let more = count.saturating_sub(1);
         self.records_since_snapshot = self.records_since_snapshot.saturating_add(more);
     }

@@ -1,5 +1,5 @@
 //! The rejections whose advice names a setting. The ZooKeeper server has a config file, and a
-//! [`crate::Node`] has [`crate::Settings`], so each needs its own words.
+//! `Node` has `Settings`, so each needs its own words.
 
 use super::Rejection;
 use alloc::format;

@@ -8,7 +8,6 @@ use zk_types::{Membership, ServerId, VectoredBytes};
 
 /// An action from [`super::Links::poll_effect`]. Carry them out in order.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Effect {
     /// Connect to another server.
     Dial {
@@ -79,7 +78,7 @@ impl Effect {
 
 /// Why a peer's link was closed.
 ///
-/// A [`crate::Node`] lists no observers and never runs standalone, so only a ZooKeeper server
+/// A `Node` lists no observers and never runs standalone, so only a ZooKeeper server
 /// reports [`NotAVoter`](Self::NotAVoter) and [`FormerPeer`](Self::FormerPeer). It lets any new
 /// node learn, so it never reports [`NotAdded`](Self::NotAdded) either.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

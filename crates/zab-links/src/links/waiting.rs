@@ -150,7 +150,8 @@ impl Links {
 
     /// Peers had no chance to answer while this server paused, so that time does not count against
     /// them.
-    pub(crate) fn on_own_pause(&mut self, duration: Duration) {
+    #[doc(hidden)]
+    pub fn on_own_pause(&mut self, duration: Duration) {
         self.wait.due += duration;
         self.address_checks.postpone(duration);
     }
@@ -177,7 +178,7 @@ impl Links {
     }
 
     /// Why this server does not serve or has no vote; `None` if it lacks nothing. `sync_age` is
-    /// [`crate::store::Store::sync_age`].
+    /// `Store::sync_age`.
     pub fn waiting(
         &self,
         now: Instant,

@@ -26,11 +26,8 @@ impl AddressChecks {
 
 impl Links {
     /// Checks these servers, and abandons earlier checks.
-    pub(crate) fn check_addresses(
-        &mut self,
-        now: Instant,
-        servers: impl Iterator<Item = ServerId>,
-    ) {
+    #[doc(hidden)]
+    pub fn check_addresses(&mut self, now: Instant, servers: impl Iterator<Item = ServerId>) {
         for link in core::mem::take(&mut self.address_checks.pending).into_keys() {
             self.close(link);
         }
@@ -44,11 +41,13 @@ impl Links {
     }
 
     /// When the checks time out.
-    pub(crate) fn address_check_deadline(&self) -> Option<Instant> {
+    #[doc(hidden)]
+    pub fn address_check_deadline(&self) -> Option<Instant> {
         self.address_checks.until
     }
 
-    pub(crate) fn is_address_check(&self, link: LinkId) -> bool {
+    #[doc(hidden)]
+    pub fn is_address_check(&self, link: LinkId) -> bool {
         self.address_checks.pending.contains_key(&link)
     }
 
@@ -62,7 +61,8 @@ impl Links {
 
     /// Ends the checks whose link is gone or whose time is up. Call this after each batch.
     #[inline]
-    pub(crate) fn take_failed_address_checks(&mut self, now: Instant) -> Vec<(ServerId, PeerPort)> {
+    #[doc(hidden)]
+    pub fn take_failed_address_checks(&mut self, now: Instant) -> Vec<(ServerId, PeerPort)> {
         let Some(until) = self.address_checks.until else {
             return Vec::new();
         };

@@ -241,7 +241,8 @@ impl Links {
 
     /// False if [`Links::poll_effect`] would return nothing.
     #[inline]
-    pub(crate) fn may_have_effect(&self) -> bool {
+    #[doc(hidden)]
+    pub fn may_have_effect(&self) -> bool {
         self.are_first_members_stale || !self.effects.is_empty()
     }
 
@@ -498,20 +499,23 @@ impl Links {
     }
 
     /// Closes all links for good. Returns how many were ever dialled, for [`Links::number_after`].
-    pub(crate) fn close_all(&mut self) -> u64 {
+    #[doc(hidden)]
+    pub fn close_all(&mut self) -> u64 {
         let links = core::mem::take(&mut self.links).into_keys();
         self.effects
             .extend(links.map(|link| Effect::Close { link }));
         self.dialled_count
     }
 
-    /// Makes rejections name the settings of a [`crate::Node`], instead of the server's.
-    pub(crate) fn use_node_wording(&mut self) {
+    /// Makes rejections name the settings of a `Node`, instead of the server's.
+    #[doc(hidden)]
+    pub fn use_node_wording(&mut self) {
         self.wording = Wording::Node;
     }
 
     /// Avoids the numbers of a predecessor's links, whose events may still be on their way.
-    pub(crate) fn number_after(&mut self, dialled_count: u64) {
+    #[doc(hidden)]
+    pub fn number_after(&mut self, dialled_count: u64) {
         self.dialled_count += dialled_count;
     }
 

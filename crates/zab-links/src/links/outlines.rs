@@ -8,7 +8,8 @@ use zab_core::Outline;
 use zk_types::ServerId;
 
 impl Links {
-    pub(crate) fn ask_for_outlines(&mut self) {
+    #[doc(hidden)]
+    pub fn ask_for_outlines(&mut self) {
         for to in self.mesh.keys().copied().collect::<Vec<ServerId>>() {
             let is_asked =
                 |link: &Link| matches!(link.purpose, Purpose::Callback { to: it } if it == to);
@@ -19,7 +20,8 @@ impl Links {
     }
 
     /// This server's outline while it leads, and otherwise the last one that a leader has sent.
-    pub(crate) fn leader_outline(&self) -> Option<&Outline> {
+    #[doc(hidden)]
+    pub fn leader_outline(&self) -> Option<&Outline> {
         let own = self.outline.as_ref().filter(|own| own.is_leading());
         own.or(self.leader_outline.as_ref())
     }

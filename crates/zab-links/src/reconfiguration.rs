@@ -97,7 +97,8 @@ impl<R> ReadinessChecks<R> {
         self.0.remove(&from)
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 

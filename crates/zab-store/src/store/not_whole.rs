@@ -3,11 +3,11 @@
 
 use super::backoff::Backoff;
 use super::{Effect, Store, history};
-use crate::links::{Links, Need};
 use alloc::boxed::Box;
 use alloc::string::ToString;
 use wal::Replacement;
 use zab_core::QuorumRule;
+use zab_links::{Links, Need};
 use zk_types::{Instant, Membership};
 
 #[derive(Clone, Default)]
