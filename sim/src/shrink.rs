@@ -10,8 +10,8 @@ mod noise;
 mod parts;
 
 use crate::run::{run_script, run_script_with_tape};
-use sim_core::internal::NoiseRules;
 use sim_engine::report::Report;
+use sim_environment::NoiseRules;
 use sim_script::options::{Options, Tracing};
 use sim_script::scenario::{Scenario, Verdict};
 use sim_script::script::Script;

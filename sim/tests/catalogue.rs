@@ -15,10 +15,10 @@ fn is_present(scenario: &str) -> bool {
         return scenarios.join(scenario).is_file();
     };
     let text = match file {
-        "disk" => sources(&["../crates/sim-core/src/disk/tests.rs"]),
+        "disk" => sources(&["../crates/sim-environment/src/disk/tests.rs"]),
         "net" => sources(&[
-            "../crates/sim-core/src/network/tests.rs",
-            "../crates/sim-core/src/network/tests/faults.rs",
+            "../crates/sim-environment/src/network/tests.rs",
+            "../crates/sim-environment/src/network/tests/faults.rs",
         ]),
         file => sources(&[format!("tests/{file}.rs").as_str()]),
     };

@@ -195,8 +195,6 @@ fn simulate(seeds: &str) -> Result<bool> {
 /// failure produces no counts.
 fn cargo_test(selection: &Selection) -> Result<(Counts, bool)> {
     let mut command = selection.command();
-    // Without it, the simulator's next build only takes longer.
-    let _ = std::fs::write(xtask::tests_marker(), "");
     if selection.packages.is_empty() && selection.targets.is_empty() {
         // Cargo then builds all binaries before it runs the first test.
         command.env("VIVARIUM_IS_BUILT", "1");

@@ -12,8 +12,8 @@
 //!   They end as soon as something happens.
 //! - It does not judge the runs of shrinking, and neither shrinks nor saves such a failure.
 
-use crate::fault::Fault;
 use crate::property::hold_finding;
+use sim_environment::Fault;
 use std::cell::{Cell, RefCell};
 
 /// Fewer empty cases than this may well be chance.

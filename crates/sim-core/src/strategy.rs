@@ -1,11 +1,11 @@
 //! Faults for property tests.
 
 use crate::emptiness::HAS_OTHER_RUNNER;
-use crate::fault::Fault;
 use proptest::arbitrary::any;
 use proptest::collection::{SizeRange, vec};
 use proptest::strategy::{NewTree, Strategy, ValueTree};
 use proptest::test_runner::TestRunner;
+use sim_environment::Fault;
 use std::fmt::Debug;
 
 /// The kinds of fault with their weights. Healing is frequent, so that the cluster

@@ -4,7 +4,7 @@
 use crate::addresses::{CLIENT_PORT, ip};
 use replica::io::{Input, Output};
 use replica::{ConnId, Notice, PeerPort, Reading, Replica, Settings, accepted_link};
-use sim_core::internal::{Environment, Event, Incoming, Port, SocketId};
+use sim_environment::{Environment, Event, Incoming, Port, SocketId};
 use std::time::Duration;
 use zab_core::LinkId;
 use zk_types::{Membership, ServerId, Standing};

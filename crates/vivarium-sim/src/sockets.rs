@@ -5,7 +5,7 @@ use futures::channel::{mpsc, oneshot};
 use futures::future::{self, BoxFuture, FutureExt};
 use futures::io::{AsyncRead, AsyncWrite};
 use futures::stream::{IntoAsyncRead, TryStreamExt};
-use sim_core::internal::SocketId;
+use sim_environment::SocketId;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, Ordering};

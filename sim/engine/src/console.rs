@@ -6,7 +6,7 @@
 use crate::event::Event;
 use crate::handle::Handle;
 use crate::host::Host;
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use zk_types::SessionId;

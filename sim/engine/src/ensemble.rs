@@ -14,7 +14,7 @@ use crate::event::{Event, HostEvent};
 use crate::host::{Context, Host, Refusal, Step, context};
 use crate::net::AddressChanges;
 use replica::Replica;
-use sim_core::internal::{Domain, Micros};
+use sim_environment::{Domain, Micros};
 use sim_oracles::checks::Oracles;
 use sim_oracles::reconfig::ReconfigOracle;
 use sim_oracles::rule::Rule;

@@ -3,7 +3,7 @@
 use crate::event::Event;
 use crate::net::Net;
 use crate::playback::Playback;
-use sim_core::internal::{Micros, Noise, Queue};
+use sim_environment::{Micros, Noise, Queue};
 use sim_model::wire::Tap;
 use sim_script::fault::Fault;
 use sim_script::names::Machine;

@@ -1,6 +1,6 @@
 //! The events in the queue of a run.
 
-use sim_core::internal::{ConnNumber, Named, NetEvent};
+use sim_environment::{ConnNumber, Named, NetEvent};
 use sim_script::fault::{Fault, SessionStep};
 use zk_types::Epoch;
 

@@ -10,7 +10,7 @@ use crate::event::MigrationEvent;
 use crate::handle::Handle;
 use crate::host::{Host, context};
 use client_core::{ClientRequest, CreateMode};
-use sim_core::internal::{Node, Side, SocketEvent, SocketIo};
+use sim_environment::{Node, Side, SocketEvent, SocketIo};
 use sim_oracles::violation::Violation;
 use sim_script::names::Machine;
 use sim_script::script::{Ask, Op};

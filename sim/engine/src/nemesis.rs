@@ -39,7 +39,7 @@ use crate::environment::Environment;
 use crate::event::Event;
 use crate::handle::Handle;
 use crate::workload::Workload;
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use sim_script::fault::{Family, Fault, FaultKind};

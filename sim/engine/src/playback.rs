@@ -10,7 +10,7 @@ use self::expected::{Search, Turn};
 use crate::report::Report;
 use crate::scenario::{Outcome, surprise};
 use client_core::{ClientError, Response, Ticket};
-use sim_core::internal::{Micros, SECOND};
+use sim_environment::{Micros, SECOND};
 use sim_script::fault::Fault;
 use sim_script::names::client_name;
 use sim_script::scenario::{Scenario, escape_controls, print_request};

@@ -1,7 +1,7 @@
 //! The results of a run.
 
 use serde::Serialize;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_oracles::liveness::Recovery;
 use sim_oracles::rule::{Rule, Tally};
 use sim_oracles::violation::Violation;

@@ -6,7 +6,7 @@ use crate::panics;
 use crate::report::Report;
 use crate::world::World;
 use core::ops::Range;
-use sim_core::internal::{Noise, SimDisk, Tape};
+use sim_environment::{Noise, SimDisk, Tape};
 use sim_oracles::rule::{Rule, Tally};
 use sim_oracles::violation::Violation;
 use sim_oracles::void::{self, Void};

@@ -6,7 +6,7 @@ use crate::playback::Skipped;
 use crate::report::Report;
 use crate::run;
 use crate::world::World;
-use sim_core::internal::Noise;
+use sim_environment::Noise;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::options::Tracing;

@@ -8,7 +8,7 @@ use crate::run;
 use crate::workload::client::ClientMode;
 use crate::world::World;
 use client_core::{ClientError, ClientRequest, Response};
-use sim_core::internal::{Micros, NetKnobs, Volume};
+use sim_environment::{Micros, NetKnobs, Volume};
 use sim_oracles::violation::Violation;
 use sim_script::fault::FaultKind;
 use sim_script::fault::{Crash, CrashKind, Fault, MemberRole, Partition};

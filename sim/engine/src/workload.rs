@@ -23,7 +23,7 @@ pub(crate) use self::known::Known;
 use crate::event::Aim;
 use crate::nemesis::weighted_index;
 use client_core::{AddWatchMode, ClientRequest, Create, CreateMode, CreateReply, MultiOp, Watcher};
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 use sim_script::script::Ask;
 use sim_script::settings::WorkWeights;
 use zk_types::{Acl, Perms};

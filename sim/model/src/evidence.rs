@@ -1,7 +1,7 @@
 //! The types through which the oracles read disks and connections, in both simulated and real runs.
 
-use sim_core::internal::SimDisk;
-pub use sim_core::internal::{ConnNumber, Micros, Port, Side};
+use sim_environment::SimDisk;
+pub use sim_environment::{ConnNumber, Micros, Port, Side};
 use wal::File;
 
 /// The znode that lists a server's extensions.

@@ -7,7 +7,7 @@ mod requests;
 pub use self::requests::{Request, SetWatches, parts, request};
 use crate::bytes::{Bytes, Malformed};
 use crate::login::Logins;
-use sim_core::internal::{ConnNumber, Micros};
+use sim_environment::{ConnNumber, Micros};
 use smol_str::SmolStr;
 use std::collections::VecDeque;
 use std::rc::Rc;

@@ -3,7 +3,7 @@
 mod edits;
 
 use client_core::{ClientRequest, Create, CreateMode, CreateReply};
-use sim_core::internal::{Micros, NoiseRules, Port, Rng, SECOND};
+use sim_environment::{Micros, NoiseRules, Port, Rng, SECOND};
 use sim_script::draws::Stream;
 use sim_script::fault::{Crash, Fault, Injection, Partition};
 use sim_script::options::Profile;

@@ -2,7 +2,7 @@
 //! give their histories.
 
 use replica::Replica;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use std::collections::BTreeSet;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

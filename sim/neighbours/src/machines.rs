@@ -1,7 +1,7 @@
 //! The machines and their addresses: three groups of servers, a client for each server, and one
 //! that runs nothing.
 
-use sim_core::internal::{Environment, Event, Micros, Port, SocketId};
+use sim_environment::{Environment, Event, Micros, Port, SocketId};
 use sim_script::settings::Settings;
 use sim_trace::notes::Notes;
 use std::net::{IpAddr, Ipv4Addr};
@@ -27,9 +27,9 @@ impl Machines {
         // Dials to the unused machine are refused in some runs, and time out in the others.
         let unused = env.add_machine();
         env.inflict(if seed.is_multiple_of(2) {
-            sim_core::Fault::Crash(unused)
+            sim_environment::Fault::Crash(unused)
         } else {
-            sim_core::Fault::PowerLoss(unused)
+            sim_environment::Fault::PowerLoss(unused)
         });
         Machines {
             settings,

@@ -11,7 +11,7 @@ use self::edits::Edits;
 use crate::clients::Clients;
 use crate::histories::HistoryId;
 use crate::site::{Site, Volume};
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_oracles::void::Void;

@@ -5,10 +5,10 @@ use crate::draw::create;
 use crate::machines::Machines;
 use crate::mistake::{Mistake, Pending};
 use crate::site::Site;
-use sim_core::internal::{Event, Micros};
 use sim_engine::playback::Playback;
 use sim_engine::report::Report;
 use sim_engine::{panics, running_state};
+use sim_environment::{Event, Micros};
 use sim_oracles::ledger::Ledger;
 use sim_oracles::liveness::Recovery;
 use sim_oracles::rule::{Rule, Tally};
@@ -393,7 +393,7 @@ impl Run {
                 if is_silent {
                     site.machines
                         .env
-                        .inflict(sim_core::Fault::PowerLoss(server));
+                        .inflict(sim_environment::Fault::PowerLoss(server));
                 }
                 let downtime = crash
                     .restart_after
@@ -405,7 +405,9 @@ impl Run {
                 partition: Partition::Isolate(server),
                 duration,
             } => {
-                site.machines.env.inflict(sim_core::Fault::Isolate(server));
+                site.machines
+                    .env
+                    .inflict(sim_environment::Fault::Isolate(server));
                 // Partitions that overlap end together, when the first one does.
                 if self.partitioned_until <= now {
                     self.partitioned_until = now + duration;

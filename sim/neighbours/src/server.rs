@@ -6,8 +6,8 @@ use replica::io::{Input, Output};
 use replica::{
     ConnId, FileUpdate, ListenAddress, Notice, PeerPort, PortRole, Reading, Replica, accepted_link,
 };
-use sim_core::internal::{Event, Incoming, Port, SocketId};
 use sim_engine::{notice_text, server_settings};
+use sim_environment::{Event, Incoming, Port, SocketId};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::bound::Bound;

@@ -4,8 +4,7 @@
 use crate::histories::{Histories, HistoryId, Write};
 use crate::machines::{Machines, machine_at};
 use crate::server::Server;
-use sim_core::Fault;
-use sim_core::internal::{Micros, SimDisk};
+use sim_environment::{Fault, Micros, SimDisk};
 use sim_model::image::{Image, VoterState};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;

@@ -7,7 +7,7 @@ use crate::violation::Violation;
 use server_metrics::status::EnsembleView;
 use session::Expiry;
 use session::lease::{ActivityTable, Lease};
-use sim_core::internal::{ConnNumber, Micros, Port, Side, SimDisk};
+use sim_environment::{ConnNumber, Micros, Port, Side, SimDisk};
 use wal::File;
 use zab_core::io::Note;
 use zab_core::{Role, Summary};

@@ -6,7 +6,7 @@ use crate::availability::DIAL_TIMEOUT;
 use crate::quorum_model::{QuorumModel, Servers, bit};
 use crate::rule::Rule;
 use crate::violation::Violation;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_script::fault::{CrashKind, Family, Fault, Partition};
 use sim_script::names::server_name;
 use sim_script::settings::Settings;

@@ -7,7 +7,7 @@ mod tests;
 use crate::history;
 use crate::history::Writes;
 use crate::ledger::Ledger;
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 use sim_model::acl::{Acl, Caller};
 use sim_model::model::{Answer, Model, Writer, code};
 use sim_model::txn::{Change, Created};

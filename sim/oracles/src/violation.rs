@@ -2,7 +2,7 @@
 
 use crate::rule::Rule;
 pub use crate::wrong_result::Expected;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_model::wire::{Exchange, Frame, FrameKind};
 use sim_script::names::{client_name, server_name};
 use sim_script::scenario::Verdict;

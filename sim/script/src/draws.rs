@@ -1,7 +1,7 @@
 //! Identifies the independent streams of random numbers that a simulated run derives from its seed.
 //! Each part of the simulator has its own stream, so an extra draw in one part does not change the
 //! others. Changing a stream's number changes the runs of all seeds. Low-level randomness, such as
-//! latencies, comes from [`sim_core::internal::Noise`].
+//! latencies, comes from [`sim_environment::Noise`].
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]

@@ -20,7 +20,7 @@ use crate::names::{ConnName, Machine};
 
 use crate::script::Line;
 use serde::{Deserialize, Serialize};
-use sim_core::internal::{Dials, IoFault, LieKind, Micros, Port, Side};
+use sim_environment::{Dials, IoFault, LieKind, Micros, Port, Side};
 
 /// Selects the module of `sim/engine/src/nemesis/` that draws, applies and heals a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 
 use core::fmt;
 use serde::{Deserialize, Serialize};
-use sim_core::internal::Port;
+use sim_environment::Port;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Machine {

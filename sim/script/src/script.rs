@@ -5,7 +5,7 @@ use crate::options::{Options, Profile, Tracing};
 use crate::scenario::{StatedReply, escape_controls, parts};
 use crate::settings::Settings;
 use client_core::ClientRequest;
-use sim_core::internal::{Micros, NoiseRules};
+use sim_environment::{Micros, NoiseRules};
 
 /// Every seeded run records a script, which repeats the run event by event.
 ///

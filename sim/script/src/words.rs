@@ -2,7 +2,7 @@
 
 use core::fmt;
 use core::str::FromStr;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]

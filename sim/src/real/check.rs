@@ -2,7 +2,7 @@
 
 use super::{Conversation, Evidence, Sender};
 use crate::real::logs::committed;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_model::login::Logins;
 use sim_model::wire::{FrameKind, Tap};
 use sim_oracles::history::Writes;

@@ -2,7 +2,7 @@
 
 use super::Target;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 
 /// The evidence of a run: the bytes between clients and servers, and the servers' logs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

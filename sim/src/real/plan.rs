@@ -5,7 +5,7 @@ use client_core::ClientRequest;
 use core::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use sim_core::internal::{Micros, Port, Survival};
+use sim_environment::{Micros, Port, Survival};
 use sim_script::fault::{Crash, CrashKind, Fault, Partition};
 use sim_script::names::{Machine, server_name};
 use sim_script::scenario::{Expect, ExpectedLine, Fact, Mechanisms, Scenario, What};

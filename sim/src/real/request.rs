@@ -1,6 +1,6 @@
 //! Compares a real server's reply with the one that the scenario states.
 
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_script::names::client_name;
 use sim_script::scenario::ExpectedLine;
 use sim_script::script::Line;

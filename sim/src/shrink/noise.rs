@@ -5,7 +5,7 @@
 use super::Shrinker;
 use crate::run::run_script_with_tape;
 use crate::shrink::ddmin::ddmin;
-use sim_core::internal::{Domain, Key, Rule};
+use sim_environment::{Domain, Key, Rule};
 use std::collections::BTreeSet;
 
 /// A domain with more draws is not shrunk draw by draw.

@@ -3,7 +3,7 @@
 
 use crate::trace::{Kind, Recorder};
 use crate::transcript::Transcript;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_script::options::Tracing;
 
 pub use crate::transcript::Note;

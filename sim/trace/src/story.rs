@@ -4,7 +4,7 @@ use crate::notes::{Note, Notes};
 use crate::reasons::Concerned;
 use crate::trace::Trace;
 use crate::trace::folding::{folded, last_line};
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_oracles::violation::Violation;
 use sim_script::names::zxid_name;
 use sim_script::options::{Options, Profile};

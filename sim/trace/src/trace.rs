@@ -20,7 +20,7 @@ pub use self::recorder::Recorder;
 pub use self::state::{ClientState, ServerState, State};
 use postcard::{DecodeError, DeserializerError};
 use serde::{Deserialize, Serialize};
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_script::names::zxid_name;
 
 /// An event's position in its [`Trace`].

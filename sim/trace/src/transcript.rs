@@ -3,7 +3,7 @@
 //! the trace of its seed.
 
 use crate::trace::clock;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_script::names::{client_name, server_name};
 use std::collections::BTreeMap;
 use std::fmt;

@@ -43,7 +43,7 @@ const CALLERS: [&str; 9] = [
     "sim-oracles",
     "sim-script",
     "sim-trace",
-    "sim-core",
+    "sim-environment",
     "recording",
 ];
 

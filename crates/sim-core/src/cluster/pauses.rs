@@ -3,7 +3,7 @@
 
 use super::Cluster;
 use super::oracle::{Check, Checkable};
-use crate::clock::Micros;
+use sim_environment::Micros;
 use std::cell::Cell;
 use zab_node::{Instant, Output};
 

@@ -3,10 +3,10 @@
 use super::hosts::Host;
 use super::oracle::Check;
 use super::{Checkable, Cluster, Outcome};
-use crate::clock::{Micros, SECOND};
 use crate::emptiness::{Finding, Subject, judge};
 use crate::executor::Machine;
 use crate::property::{self, ALL_EVENTS_HINT, Suspect, shows_all_events};
+use sim_environment::{Micros, SECOND};
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::fmt::{self, Write as _};

@@ -2,8 +2,7 @@
 //! cluster runs with whatever a real node accepts.
 
 use super::{RECOVERY_MAX, ms};
-use crate::clock::Micros;
-use crate::rng::Rng;
+use sim_environment::{Micros, Rng};
 use std::time::Duration;
 use zab_node::Settings;
 

@@ -3,7 +3,7 @@
 use super::oracle::Check;
 use super::report::Shown;
 use super::{Checkable, Cluster};
-use crate::environment::Environment;
+use sim_environment::Environment;
 use std::time::Duration;
 use zab_node::Input;
 

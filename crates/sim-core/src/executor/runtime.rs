@@ -1,9 +1,8 @@
 //! The [`Runtime`] of simulated tasks. It only queues requests, which the executor carries out.
 
-use crate::clock::{Micros, START_WALL_MS};
-use crate::rng::Rng;
 use futures::channel::oneshot;
 use futures::future::{self, BoxFuture, FutureExt};
+use sim_environment::{Micros, Rng, START_WALL_MS};
 use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;

@@ -1,6 +1,6 @@
 //! One recorded call, as plain data.
 
-use crate::clock::Micros;
+use sim_environment::Micros;
 use std::fmt::Debug;
 use std::ops::RangeInclusive;
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 //!
 //! The two do not know each other, but they run on the same thread.
 
-use crate::clock::Micros;
+use sim_environment::Micros;
 use std::cell::Cell;
 use std::ops::RangeInclusive;
 

@@ -2,7 +2,7 @@
 
 use super::{ROLE_STREAM, Simulation};
 use crate::{Fault, Group, Step};
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 use std::cell::OnceCell;
 use std::time::Duration;
 

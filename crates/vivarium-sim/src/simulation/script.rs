@@ -1,8 +1,8 @@
 //! The faults of a run, as Rust that repeats it.
 
 use crate::Step;
-use sim_core::Fault;
-use sim_core::internal::{Micros, RequestedMutant};
+use sim_core::internal::RequestedMutant;
+use sim_environment::{Fault, Micros};
 use std::fmt;
 
 #[derive(Default)]

@@ -4,7 +4,7 @@
 //! This file repeats that computation, and a test compares the result with `SessionLease::is_held`.
 
 use super::{Row, Timeline};
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use std::collections::VecDeque;
 use zk_proto::{ConnectResponse, OpCode, ReplyHeader, Xid};
 use zk_types::SessionId;

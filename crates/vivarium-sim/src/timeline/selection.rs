@@ -8,7 +8,8 @@
 //! each fault and each end of a session, which counts for more than that from the end of the run.
 
 use super::{Kind, Message, Outcome, Row, Rows, SessionRow, Timeline, parent};
-use sim_core::internal::{Micros, Suspect};
+use sim_core::internal::Suspect;
+use sim_environment::Micros;
 use std::cmp::Reverse;
 use std::collections::btree_map::Range;
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,7 +3,7 @@
 
 use super::{Row, SessionRow, Timeline, parent};
 use replica::Replica;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use std::collections::BTreeMap;
 use std::{fmt, mem};
 use zk_types::{SessionId, Zxid};

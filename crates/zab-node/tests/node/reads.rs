@@ -2,7 +2,7 @@
 
 use crate::network::{Network, Numbers};
 use crate::single::{run, settings, start, submit};
-use sim_core::internal::SimDisk;
+use sim_environment::SimDisk;
 use std::time::Duration;
 use zab_node::{DiskOp, Input, Instant, Output, RequestId, Settings};
 

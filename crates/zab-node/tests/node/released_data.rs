@@ -3,7 +3,7 @@
 use crate::network::Numbers;
 use crate::single::{run, settings, start, submit};
 use serde::{Deserialize, Serialize};
-use sim_core::internal::SimDisk;
+use sim_environment::SimDisk;
 use std::fs;
 use std::time::Duration;
 use zab_node::{Context, Directory, Disk, DiskOp, File, Input, Instant, Node, StateMachine};

@@ -4,7 +4,7 @@ use crate::single::{Rounds, errors, run, settings, start, submit};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use sim_core::internal::SimDisk;
+use sim_environment::SimDisk;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::time::Duration;

@@ -3,8 +3,8 @@
 use crate::single::{run, settings, start, submit};
 use proptest::prelude::*;
 use serde::{Deserialize, Serialize};
-use sim_core::internal::SimDisk;
 use sim_core::{Cluster, Outcome, ms, proptest};
+use sim_environment::SimDisk;
 use zab_node::{Context, Input, Instant, Node, Output, RequestError, RequestId, StateMachine};
 
 /// Records the fencing token of each command, and replies with the command.

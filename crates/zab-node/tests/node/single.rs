@@ -1,7 +1,7 @@
 //! One node on a disk that completes every task at once.
 
 use crate::map::{Command, Map};
-use sim_core::internal::SimDisk;
+use sim_environment::SimDisk;
 use std::error::Error;
 use std::time::Duration;
 use zab_node::{

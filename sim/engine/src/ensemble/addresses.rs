@@ -11,7 +11,7 @@ use crate::environment::Environment;
 use crate::host::Host;
 use crate::net::{Location, Net};
 use replica::Replica;
-use sim_core::internal::Port;
+use sim_environment::Port;
 use sim_oracles::quorum_model::{is_quorum_alone, is_quorum_of};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;

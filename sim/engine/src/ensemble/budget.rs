@@ -4,7 +4,7 @@
 
 use super::Ensemble;
 use crate::environment::Environment;
-use sim_core::internal::{LieKind, SimDisk};
+use sim_environment::{LieKind, SimDisk};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_oracles::void::Void;

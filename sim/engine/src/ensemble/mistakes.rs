@@ -9,7 +9,7 @@ use self::files::struck;
 use super::Ensemble;
 use crate::environment::{Environment, Phase};
 use crate::host::Host;
-use sim_core::internal::SimDisk;
+use sim_environment::SimDisk;
 use sim_model::image::{Files, Image, is_snapshot};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;

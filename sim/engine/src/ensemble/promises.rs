@@ -5,7 +5,7 @@ use super::Ensemble;
 use super::reasons::has_leader;
 use crate::environment::Environment;
 use replica::Replica;
-use sim_core::internal::{Micros, SECOND};
+use sim_environment::{Micros, SECOND};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::members::id;

@@ -5,7 +5,7 @@ use super::Ensemble;
 use crate::environment::{Environment, Phase};
 use crate::host::Host;
 use replica::{Need, Replica, Waiting};
-use sim_core::internal::{Micros, SECOND};
+use sim_environment::{Micros, SECOND};
 use sim_oracles::availability::DIAL_TIMEOUT;
 use sim_oracles::quorum_model::is_quorum_of;
 use sim_oracles::rule::Rule;

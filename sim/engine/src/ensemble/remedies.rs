@@ -5,7 +5,7 @@ use crate::advice::says_to_list_members;
 use crate::environment::Environment;
 use crate::host::Host;
 use replica::Replica;
-use sim_core::internal::Survival;
+use sim_environment::Survival;
 use sim_oracles::quorum_model::is_quorum_of;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;

@@ -4,7 +4,7 @@
 use super::{Context, Host, Waiting};
 use replica::io::{Input, Output};
 use replica::{ConnId, HoldFailure, MemoryPressure, Need, Notice, Reading};
-use sim_core::internal::{ConnNumber, Micros, Port, Side};
+use sim_environment::{ConnNumber, Micros, Port, Side};
 use sim_oracles::service::{Eviction, Process, RoleChange, Status, Traffic};
 use sim_oracles::violation::Violation;
 use sim_script::members::id;

@@ -4,7 +4,7 @@
 use super::Host;
 use crate::panics;
 use replica::Replica;
-use sim_core::internal::{DiskError, SimDisk};
+use sim_environment::{DiskError, SimDisk};
 use sim_script::settings::Settings;
 use wal::{Disk, DiskOp, File};
 use zk_types::{Instant, WallTime};

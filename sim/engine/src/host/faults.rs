@@ -1,7 +1,7 @@
 //! Planned crashes and disk faults of one server.
 
 use super::Host;
-use sim_core::internal::{IoFault, Micros};
+use sim_environment::{IoFault, Micros};
 use sim_script::fault::{Crash, CrashKind};
 use sim_script::settings::Settings;
 use std::ops::Range;

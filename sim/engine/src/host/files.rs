@@ -8,7 +8,7 @@ use super::{Context, Host, Step, Waiting};
 use crate::net::Location;
 use replica::io::Input;
 use replica::{DialAddress, FileTicket, FileUpdate, ListenAddress, PeerRole, PortRole, Settings};
-use sim_core::internal::{ConnNumber, Port, Target};
+use sim_environment::{ConnNumber, Port, Target};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::names::server_name;

@@ -5,7 +5,7 @@ use super::disk_lanes::{LOG_LANE, lane_index};
 use super::text::op_text;
 use super::{Host, Waiting, catch_panic};
 use replica::io::{Input, Output};
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use std::collections::VecDeque;

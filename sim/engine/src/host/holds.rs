@@ -3,7 +3,7 @@
 use super::text::op_text;
 use super::{Context, Host, LANES};
 use replica::Replica;
-use sim_core::internal::{Micros, is_snapshot};
+use sim_environment::{Micros, is_snapshot};
 use sim_script::fault::Task;
 use sim_script::names::server_name;
 use wal::{DiskOp, DiskTask};

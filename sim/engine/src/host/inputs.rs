@@ -7,7 +7,7 @@
 use super::{ConnKind, Context, Host, Step, Waiting, catch_panic, origin};
 use replica::io::Input;
 use replica::{ConnId, PeerPort, Replica, accepted_link};
-use sim_core::internal::{ConnNumber, Domain, Port, Side, SocketEvent, SocketIo};
+use sim_environment::{ConnNumber, Domain, Port, Side, SocketEvent, SocketIo};
 use sim_oracles::rule::Rule;
 use sim_oracles::service::Traffic;
 use sim_oracles::violation::Violation;

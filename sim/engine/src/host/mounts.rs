@@ -4,7 +4,7 @@
 use super::{Context, Host, Step};
 use crate::{advice, panics};
 use replica::{Replica, Settings, StartError};
-use sim_core::internal::{DiskError, SimDisk};
+use sim_environment::{DiskError, SimDisk};
 use sim_model::image::newest_slot;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;

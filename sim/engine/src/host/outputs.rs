@@ -6,7 +6,7 @@ use super::{ConnKind, Context, Host, Step, catch_panic};
 use crate::host::notices::notice_text;
 use replica::io::Output;
 use replica::{Notice, PeerPort, Reading};
-use sim_core::internal::{ConnNumber, Port, Side};
+use sim_environment::{ConnNumber, Port, Side};
 use sim_oracles::checks::views::check_evicted;
 use sim_oracles::observation::PeerLink;
 use sim_oracles::replication::Sending;

@@ -4,7 +4,7 @@ use super::{Context, Host, HostEvent, Waiting};
 use crate::event::Event;
 use replica::auth::{Password, PeerAuthRules};
 use replica::{PeerKerberosAnswer, PeerKerberosToken};
-use sim_core::internal::{Domain, Micros};
+use sim_environment::{Domain, Micros};
 use sim_script::members::address;
 use sim_script::settings::security::PeerAuth;
 

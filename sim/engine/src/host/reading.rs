@@ -2,7 +2,7 @@
 //! has paused the connection. The rest stays in the socket, where it is not the server's memory.
 
 use super::{ConnKind, Host, Waiting};
-use sim_core::internal::{ConnNumber, SocketEvent, SocketIo};
+use sim_environment::{ConnNumber, SocketEvent, SocketIo};
 
 const READ_BYTES: usize = 64 << 10;
 

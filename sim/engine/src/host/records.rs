@@ -6,7 +6,7 @@ use super::{ConnKind, Context, Host, Step, Waiting};
 use recording::{RecordTo, Recorder, record};
 use replica::io::{Input, Output};
 use replica::{Replica, Settings, StartError};
-use sim_core::internal::{SocketEvent, SocketIo};
+use sim_environment::{SocketEvent, SocketIo};
 use sim_oracles::violation::Violation;
 use std::collections::BTreeSet;
 use std::io;

@@ -4,7 +4,7 @@ use super::Host;
 use crate::net::Net;
 use replica::auth::{AfterFailure, AuthRules, EnsembleNames, Password, PrincipalShape, SaslRules};
 use replica::{KerberosAnswer, LargeRequestLimits, RandomDrops, WhenStale};
-use sim_core::internal::ConnNumber;
+use sim_environment::ConnNumber;
 use sim_model::login::Logins;
 use sim_model::login::digest_id;
 use sim_script::members::address;

@@ -3,7 +3,7 @@
 use super::{Context, Host, Step, Unmounted, config, copies, observation, text};
 use crate::panics;
 use replica::io::Input;
-use sim_core::internal::{DiskError, Domain};
+use sim_environment::{DiskError, Domain};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::fault::{Crash, CrashKind};

@@ -1,7 +1,7 @@
 //! Crashes, recoveries and disk operations as text.
 
 use replica::Replica;
-use sim_core::internal::{SimDisk, Survival};
+use sim_environment::{SimDisk, Survival};
 use sim_script::fault::CrashKind;
 use wal::{Directory, DiskOp};
 

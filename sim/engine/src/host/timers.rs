@@ -1,7 +1,7 @@
 //! Tells when a leader's timers are due, and which znodes they will delete.
 
 use super::Host;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use zk_types::SessionId;
 use znode_tree::ReapLimits;
 

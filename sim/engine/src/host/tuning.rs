@@ -1,7 +1,7 @@
 //! Faults of a server's CPU, wall clock, tree and configured limits.
 
 use super::Host;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_script::fault::Limits;
 use zk_types::WallTime;
 

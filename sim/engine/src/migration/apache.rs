@@ -21,7 +21,7 @@ use self::pipeline::{Lease, Work};
 use self::state::{Logged, State};
 use crate::event::ApacheEvent;
 use crate::host::Context;
-use sim_core::internal::{ConnNumber, Node, Port, Rng, Side, SocketEvent, SocketIo};
+use sim_environment::{ConnNumber, Node, Port, Rng, Side, SocketEvent, SocketIo};
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use sim_script::settings::migration::{Release, Setup, VOTERS, host};

@@ -16,9 +16,7 @@ use crate::handle::Handle;
 use crate::host::{Host, context};
 use crate::migration::apache::Apache;
 use ops_core::finish::{Error, Obstacle};
-use sim_core::internal::{
-    Dials, Micros, Node, Port, Resolution, Rng, SECOND, SocketEvent, Survival,
-};
+use sim_environment::{Dials, Micros, Node, Port, Resolution, Rng, SECOND, SocketEvent, Survival};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;

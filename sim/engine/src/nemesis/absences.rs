@@ -5,7 +5,7 @@ use super::draw::Draw;
 use crate::event::{Aim, Event};
 use crate::handle::Handle;
 use crate::workload::client::SimClient;
-use sim_core::internal::{Micros, Side};
+use sim_environment::{Micros, Side};
 use sim_script::fault::{CrashKind, Fault};
 use zk_types::probe;
 

@@ -4,7 +4,7 @@ use super::Nemesis;
 use super::draw::Draw;
 use crate::event::Event;
 use crate::handle::Handle;
-use sim_core::internal::Port;
+use sim_environment::Port;
 use sim_script::fault::{Fault, InProgress, Partition};
 use sim_script::names::Machine;
 

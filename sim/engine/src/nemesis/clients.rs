@@ -9,7 +9,7 @@ use crate::host::context;
 use crate::workload::Workload;
 use crate::workload::client::SimClient;
 use crate::workload::misbehaving::SMALL_POOL_BYTES;
-use sim_core::internal::{Micros, Port, Rng, Side};
+use sim_environment::{Micros, Port, Rng, Side};
 use sim_oracles::violation::Violation;
 use sim_script::fault::{Fault, FaultKind, StormKind};
 use sim_script::settings::Settings;

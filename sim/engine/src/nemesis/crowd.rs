@@ -6,7 +6,7 @@ use crate::event::Event;
 use crate::handle::Handle;
 use crate::workload::Workload;
 use crate::workload::load::{EPHEMERAL_BYTES, LEAK_BYTES};
-use sim_core::internal::{Micros, Rng, Side};
+use sim_environment::{Micros, Rng, Side};
 use sim_oracles::load::BYSTANDER;
 use sim_script::fault::{Crash, Fault, LoadKind};
 

@@ -6,7 +6,7 @@ use super::draw::Draw;
 use crate::event::Event;
 use crate::handle::Handle;
 use crate::net::{Boundary, Pair};
-use sim_core::internal::{Micros, Port, Side};
+use sim_environment::{Micros, Port, Side};
 use sim_script::fault::Fault;
 use sim_script::names::ConnName;
 use std::collections::BTreeMap;

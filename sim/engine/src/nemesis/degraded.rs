@@ -7,7 +7,7 @@ use crate::environment::Effect;
 use crate::event::Event;
 use crate::handle::Handle;
 use crate::workload::Workload;
-use sim_core::internal::{Micros, SECOND, Side};
+use sim_environment::{Micros, SECOND, Side};
 use sim_oracles::availability::Slowness;
 use sim_oracles::violation::Violation;
 use sim_script::fault::{Crash, Fault, LoadKind, Partition};

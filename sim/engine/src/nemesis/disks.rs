@@ -10,7 +10,7 @@ use super::injector::{DAMAGED, DOWN, HealAfter, OVER_BUDGET, Possible, require};
 use super::loss::{Loss, loses_data, loss_of};
 use crate::handle::Handle;
 use crate::host::{Host, LANES, Refusal, context};
-use sim_core::internal::{IoFault, LieKind, is_snapshot, metadata_file};
+use sim_environment::{IoFault, LieKind, is_snapshot, metadata_file};
 use sim_oracles::violation::Violation;
 use sim_script::fault::{Crash, CrashKind, Fault, FaultKind};
 

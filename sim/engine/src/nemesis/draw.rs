@@ -8,7 +8,7 @@ use crate::ensemble::Ensemble;
 use crate::event::{Aim, Event};
 use crate::handle::Handle;
 use crate::net::Net;
-use sim_core::internal::{Micros, Rng, Survival};
+use sim_environment::{Micros, Rng, Survival};
 use sim_script::fault::{Crash, CrashKind, Fault};
 use sim_script::names::{ConnName, Machine};
 use sim_script::settings::Settings;

@@ -5,7 +5,7 @@ use super::draw::Draw;
 use super::{Nemesis, aimed};
 use crate::event::Event;
 use crate::handle::Handle;
-use sim_core::internal::{Micros, Port};
+use sim_environment::{Micros, Port};
 use sim_script::fault::{Fault, Partition, Task};
 
 pub(super) fn draw(draw: &mut Draw<'_>) -> Option<Vec<Fault>> {

@@ -7,7 +7,7 @@ use crate::environment::Environment;
 use crate::event::Event;
 use crate::handle::Handle;
 use crate::workload::Workload;
-use sim_core::internal::{ConnNumber, Micros};
+use sim_environment::{ConnNumber, Micros};
 use sim_oracles::violation::Violation;
 use sim_script::fault::{Crash, CrashKind, Family, Fault, FaultKind, Injection};
 use sim_script::names::server_name;

@@ -6,7 +6,7 @@ use super::injector::{DAMAGED, HealAfter, OVER_BUDGET, Possible, require};
 use crate::ensemble::mistakes::{Change, Harm};
 use crate::handle::Handle;
 use crate::host::Unmounted;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_oracles::violation::Violation;
 use sim_script::fault::{Fault, FaultKind, FileSet, Mount};
 use wal::Directory;

@@ -6,7 +6,7 @@ use super::injector::{HealAfter, Possible};
 use crate::environment::Environment;
 use crate::host::CUT;
 use crate::net::Net;
-use sim_core::internal::{ConnNumber, Dials, Node, Port, Resolution, Side};
+use sim_environment::{ConnNumber, Dials, Node, Port, Resolution, Side};
 use sim_script::fault::{Fault, FaultKind, Partition, StormKind};
 use sim_script::names::Machine;
 

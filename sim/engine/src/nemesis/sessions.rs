@@ -5,7 +5,7 @@ use super::draw::Draw;
 use crate::event::Event;
 use crate::handle::Handle;
 use crate::workload::client::SimClient;
-use sim_core::internal::Port;
+use sim_environment::Port;
 use sim_script::fault::{Fault, Partition, SessionStep};
 use sim_script::names::Machine;
 

@@ -5,7 +5,7 @@ use super::Nemesis;
 use super::draw::Draw;
 use crate::event::Event;
 use crate::handle::Handle;
-use sim_core::internal::{Micros, Port};
+use sim_environment::{Micros, Port};
 use sim_script::fault::{Fault, Partition};
 use zab_core::{Role, Summary};
 use zk_types::{Epoch, probe};

@@ -7,7 +7,7 @@ use crate::event::{Aim, Event};
 use crate::handle::Handle;
 use crate::host::Timer;
 use crate::workload::client::SimClient;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_model::model::split;
 use sim_script::fault::Fault;
 use zk_types::probe;

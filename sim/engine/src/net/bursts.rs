@@ -1,7 +1,7 @@
 //! Finds the boundaries between frames that one step sends on a connection. Such frames arrive
 //! together, so a fault at a random time or byte hardly ever separates them.
 
-use sim_core::internal::{ConnNumber, Port, Side};
+use sim_environment::{ConnNumber, Port, Side};
 use std::collections::BTreeMap;
 
 /// For this many steps, a side of a connection is taken to be setting up its session or its link.

@@ -4,7 +4,7 @@
 //! `zk<n>.site<s>`. All servers begin at site 0. A server that moves goes to the next site, and its
 //! old addresses are never reused.
 
-use sim_core::internal::Node;
+use sim_environment::Node;
 use std::net::{IpAddr, Ipv4Addr};
 
 /// What a host name or an IP address stands for.

@@ -11,7 +11,7 @@ use client_core::ClientRequest;
 use ops_core::restore::{Circumstances, Input, Limits, Output, Restore};
 use replica::StoredState;
 use replica::io::RestoreError;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_oracles::violation::Violation;
 use sim_script::bound::Bound;
 use sim_script::names::server_name;

@@ -9,7 +9,7 @@ use crate::handle::Handle;
 use crate::operator::terminal::{Login, Terminal, client_address};
 use client_core::ClientRequest;
 use ops_core::members::{CONFIG_PATH, Input, Members, Output};
-use sim_core::internal::{Micros, SocketEvent};
+use sim_environment::{Micros, SocketEvent};
 use sim_oracles::reconfig::{RequestId, one_line, standing_refusal};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;

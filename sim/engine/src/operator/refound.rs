@@ -5,7 +5,7 @@ use crate::environment::Effect;
 use crate::handle::Handle;
 use crate::host::Host;
 use crate::host::crash_points::crash_points;
-use sim_core::internal::{Rng, SimDisk, Survival};
+use sim_environment::{Rng, SimDisk, Survival};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::fault::{Crash, CrashKind};

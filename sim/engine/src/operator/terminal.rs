@@ -10,7 +10,7 @@ use ops_core::members::Input as Answer;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use server_metrics::status::{ENSEMBLE_QUERY, EnsembleView};
-use sim_core::internal::{ConnNumber, Micros, Port, Rng, Side, SocketEvent, SocketIo};
+use sim_environment::{ConnNumber, Micros, Port, Rng, Side, SocketEvent, SocketIo};
 use sim_script::bound::Bound;
 use sim_script::members::address;
 use sim_script::policy::SUPER_LOGIN;

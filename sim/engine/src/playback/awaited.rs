@@ -3,7 +3,7 @@
 use super::Playback;
 use crate::environment::Environment;
 use crate::host::Host;
-use sim_core::internal::{ConnNumber, IoFault, Micros, Side, SocketEvent, SocketIo};
+use sim_environment::{ConnNumber, IoFault, Micros, Side, SocketEvent, SocketIo};
 use sim_script::fault::{Crash, Fault, Task};
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! Looks for a scenario's expected lines in its transcript.
 
 use super::seconds;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_script::scenario::{ExpectedLine, escape_controls};
 use sim_trace::notes::Note;
 use std::cmp::Reverse;

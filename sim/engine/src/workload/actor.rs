@@ -11,7 +11,7 @@ use crate::environment::Environment;
 use crate::event::{ClientEvent, Event};
 use crate::handle::Handle;
 use crate::host::context;
-use sim_core::internal::SocketEvent;
+use sim_environment::SocketEvent;
 use sim_oracles::violation::Violation;
 use sim_script::names::Machine;
 

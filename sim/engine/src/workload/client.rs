@@ -17,9 +17,7 @@ use crate::host::Context;
 use crate::workload::recipe_client::RecipeClient;
 use crate::{panics, workload};
 use client_core::{Auth, Client, ClientError, ClientRequest, Input, Response, Roster, Ticket};
-use sim_core::internal::{
-    ConnNumber, Domain, Key, Micros, Noise, Rng, Side, SocketEvent, SocketIo,
-};
+use sim_environment::{ConnNumber, Domain, Key, Micros, Noise, Rng, Side, SocketEvent, SocketIo};
 use sim_model::wire::{FrameKind, Tap};
 use sim_oracles::availability::Incident;
 use sim_oracles::clients::{Calls, LeaseBounds, Timers, Watches};

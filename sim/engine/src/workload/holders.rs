@@ -10,7 +10,7 @@ use crate::environment::Environment;
 use crate::event::Event;
 use crate::host::Context;
 use crate::net::Net;
-use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent, SocketIo};
+use sim_environment::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent, SocketIo};
 use sim_model::wire::{FrameKind, Tap, opcode};
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;

@@ -6,7 +6,7 @@ mod intruder;
 use self::intruder::Attempt;
 use crate::host::Host;
 use crate::net::Net;
-use sim_core::internal::{ConnNumber, Node, Port, Rng, Side, SocketEvent, SocketIo};
+use sim_environment::{ConnNumber, Node, Port, Rng, Side, SocketEvent, SocketIo};
 use sim_oracles::peer_auth::check_intrusion;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;

@@ -10,7 +10,7 @@ use super::raw::{Message, RawConnection, Session};
 use crate::event::Event;
 use crate::host::Context;
 use crate::net::Net;
-use sim_core::internal::{ConnNumber, Node, Port, Rng, Side, SocketEvent, SocketIo};
+use sim_environment::{ConnNumber, Node, Port, Rng, Side, SocketEvent, SocketIo};
 use sim_model::acl::perms;
 use sim_model::wire::{Tap, opcode};
 use sim_oracles::sessions::Move;

@@ -7,7 +7,7 @@ use crate::event::Event;
 use crate::handle::Handle;
 use crate::host::Host;
 use crate::net::Net;
-use sim_core::internal::{ConnNumber, Node, Port, Rng, Side, SocketEvent, SocketIo};
+use sim_environment::{ConnNumber, Node, Port, Rng, Side, SocketEvent, SocketIo};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;

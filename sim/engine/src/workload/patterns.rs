@@ -457,7 +457,7 @@ impl Draw<'_> {
 mod tests {
     use super::*;
     use crate::workload::{Known, next};
-    use sim_core::internal::Rng;
+    use sim_environment::Rng;
     use sim_script::draws::Stream;
     use sim_script::script::Ask;
     use sim_script::settings::patterns::Patterns;

@@ -6,7 +6,7 @@ pub(crate) mod message;
 
 pub(super) use self::message::Message;
 use crate::host::{Context, logins};
-use sim_core::internal::{ConnNumber, Side};
+use sim_environment::{ConnNumber, Side};
 use sim_model::wire::{FrameKind, Tap};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;

@@ -20,7 +20,7 @@ use recipes::{
     Addition, Ask, Attendance, Cache, Claim, Consumer, Contender, Delivery, Gate, Input, Item,
     Lease, Output, Participant, Presence, Producer, Recipe, Seat, Standing, Sum,
 };
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 use sim_oracles::rule::Rule;
 use sim_script::bound::Bound;
 use std::collections::{BTreeMap, VecDeque};

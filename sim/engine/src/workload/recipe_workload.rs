@@ -20,7 +20,7 @@ use crate::workload::recipe_client::{
 };
 use recipes::Claim;
 use replica::Replica;
-use sim_core::internal::{Micros, Rng};
+use sim_environment::{Micros, Rng};
 use sim_model::txn;
 use sim_model::txn::{Change, Entry};
 use sim_oracles::rule::Rule;

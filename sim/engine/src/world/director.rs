@@ -5,7 +5,7 @@ use super::{Event, Handle, World, lend};
 use crate::event::Aim;
 use crate::host::context;
 use crate::playback::Awaited;
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 use sim_oracles::violation::Violation;
 use sim_script::bound::Bound;
 use sim_script::draws::Stream;

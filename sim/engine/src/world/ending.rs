@@ -5,7 +5,7 @@ use crate::ensemble::remedies::message;
 use crate::host::{Host, context};
 use crate::workload::client::ClientMode;
 use replica::Replica;
-use sim_core::internal::{Micros, SECOND};
+use sim_environment::{Micros, SECOND};
 use sim_oracles::liveness::{Activity, Reached};
 use sim_oracles::reconfig::standing_refusal;
 use sim_oracles::rule::Rule;

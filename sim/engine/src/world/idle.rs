@@ -3,7 +3,7 @@
 use crate::ensemble::Ensemble;
 use crate::host::Host;
 use replica::{Metric, MetricValue};
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_oracles::checks::views::check_complete_views;
 use sim_oracles::liveness::{Activity, check_no_leaks, check_quiescence};
 use sim_oracles::quorum_model::is_quorum_of;

@@ -5,7 +5,7 @@ use super::{World, lend};
 use crate::handle::Handle;
 use client_core::{ClientRequest, Create};
 use replica::Replica;
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 use sim_script::draws::Stream;
 use sim_script::policy::DATA_REPLY_BYTES;
 use sim_script::script::Ask;

@@ -4,7 +4,7 @@
 use super::World;
 use crate::event::Event;
 use client_core::{ClientRequest, Create, CreateMode, CreateReply};
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use sim_script::script::Ask;

@@ -1,7 +1,7 @@
 //! Tests that an image notices when the log no longer reaches back to the oldest snapshot.
 
 use super::*;
-use sim_core::internal::SimDisk;
+use sim_environment::SimDisk;
 use sim_script::bound::Bound;
 use wal::{Disk, DiskOp, Repair, Ticket, Unread, Wal, WalConfig};
 use zk_types::{Chain, Epoch, EpochSegments, Record, RecordBody, ServerId, SnapshotMeta, Zxid};

@@ -1,7 +1,7 @@
 //! Draws the edits of a careless operator, and volumes that are mounted late.
 
 use super::Draw;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_script::fault::{Crash, Fault, MemberRole, Mount};
 use std::ops::Range;
 

@@ -10,7 +10,7 @@ use super::{Mistake, Pending, Stage};
 use crate::server::Server;
 use crate::site::Site;
 use replica::Need;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_oracles::quorum_model::is_quorum_of;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;

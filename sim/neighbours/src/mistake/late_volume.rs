@@ -2,7 +2,7 @@
 
 use super::{Mistake, Stage};
 use crate::site::{Site, Volume};
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 
 /// After this many calm checks in a row, every peer has heard of the readmission and stored it.
 const CALM_CHECKS: u8 = 2;

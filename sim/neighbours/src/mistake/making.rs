@@ -3,7 +3,7 @@
 use super::edits::list_for;
 use super::{Mistake, Stage, stale_files};
 use crate::site::{Site, Volume};
-use sim_core::internal::{Micros, Port};
+use sim_environment::{Micros, Port};
 use sim_oracles::rule::Rule;
 use sim_script::fault::{Crash, CrashKind, Fault, MemberRole};
 use sim_script::members::members_of;
@@ -264,7 +264,7 @@ fn stop(server: usize, crash: Crash, site: &mut Site) -> Micros {
     if matches!(crash.kind, CrashKind::Power(_)) {
         site.machines
             .env
-            .inflict(sim_core::Fault::PowerLoss(server));
+            .inflict(sim_environment::Fault::PowerLoss(server));
     }
     crash.restart_after.unwrap_or(0)
 }

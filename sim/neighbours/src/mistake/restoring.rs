@@ -2,7 +2,7 @@
 
 use super::{Mistake, Pending, Stage};
 use crate::site::Site;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_oracles::rule::Rule;
 
 impl Mistake {

@@ -3,7 +3,7 @@
 use super::{Availability, ServerRecord};
 use crate::rule::Rule;
 use crate::violation::Violation;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_script::names::{client_name, server_name};
 use sim_script::settings::Settings;
 use sim_script::settings::degraded::Timing;

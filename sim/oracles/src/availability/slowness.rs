@@ -1,6 +1,6 @@
 //! How slow an ensemble may be, and still has to serve.
 
-use sim_core::internal::{Micros, SECOND};
+use sim_environment::{Micros, SECOND};
 use sim_script::fault::{Fault, LoadKind};
 use sim_script::settings::Settings;
 

@@ -6,7 +6,7 @@ use super::Oracles;
 use crate::observation::Server;
 use crate::quorum_model::{QuorumRule, Servers, bit};
 use crate::violation::Violation;
-use sim_core::internal::{Rng, SimDisk, is_snapshot};
+use sim_environment::{Rng, SimDisk, is_snapshot};
 use wal::File;
 use zk_types::Membership;
 

@@ -4,7 +4,7 @@
 use super::Oracles;
 use crate::service::Process;
 use crate::violation::Violation;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 
 impl Oracles {
     /// Runs after each step (turn of the event loop) that a server completes without crashing.

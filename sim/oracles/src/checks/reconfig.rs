@@ -3,7 +3,7 @@
 use super::Oracles;
 use crate::quorum_model::{Known, QuorumRule, Servers, bit};
 use crate::reconfig::{Causes, FIRST_VERSION};
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use zab_core::Role;
 use zk_types::Membership;
 

@@ -2,7 +2,7 @@
 
 use super::Oracles;
 use crate::violation::Violation;
-use sim_core::internal::SimDisk;
+use sim_environment::SimDisk;
 use zab_core::Summary;
 
 impl Oracles {

@@ -4,7 +4,7 @@
 //! The rules do not follow those steps. They share one excuse, which lasts while the server says
 //! that a callback is open, and ends [`CALLBACK_MAX`] after its last handshake whatever it says.
 
-use sim_core::internal::{ConnNumber, Micros, SECOND};
+use sim_environment::{ConnNumber, Micros, SECOND};
 use sim_model::peer_frames::{PeerMessage, Reader};
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! How long a server's oldest write has waited for its disk. A disk that is always busy need not
 //! be slow.
 
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use std::collections::VecDeque;
 use zk_types::Zxid;
 

@@ -7,7 +7,7 @@ use super::{Link, Links};
 use crate::quorum_model::{QuorumModel, bit};
 use crate::rule::Rule;
 use crate::violation::Violation;
-use sim_core::internal::{Micros, Port, SECOND};
+use sim_environment::{Micros, Port, SECOND};
 use sim_script::names::server_name;
 use zab_core::{Phase, Summary};
 use zk_types::Zxid;

@@ -2,7 +2,7 @@
 
 use super::syncs::PendingSync;
 use crate::observation::PeerLink;
-use sim_core::internal::{ConnNumber, Micros, Side};
+use sim_environment::{ConnNumber, Micros, Side};
 use sim_model::image::VoterState;
 use sim_model::peer_frames::{PeerMessage, Reader};
 use sim_script::names::server_name;

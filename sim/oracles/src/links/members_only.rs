@@ -5,7 +5,7 @@ use super::Links;
 use crate::quorum_model::{Servers, bit};
 use crate::rule::Rule;
 use crate::violation::Violation;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use std::collections::BTreeMap;
 
 #[derive(Clone, Default)]

@@ -7,7 +7,7 @@ use super::{Link, Links};
 use crate::quorum_model::{QuorumModel, bit};
 use crate::rule::Rule;
 use crate::violation::Violation;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_script::names::zxid_name;
 use zab_core::{Phase, Summary};
 

@@ -7,7 +7,7 @@ use crate::ledger::Ledger;
 use crate::quorum_model::{QuorumModel, names};
 use crate::rule::Rule;
 use crate::violation::Violation;
-use sim_core::internal::{Micros, SECOND};
+use sim_environment::{Micros, SECOND};
 use zab_core::{Phase, Role, Summary};
 use zk_types::Standing;
 

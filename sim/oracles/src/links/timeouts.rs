@@ -6,7 +6,7 @@ use super::{Link, Links};
 use crate::quorum_model::QuorumModel;
 use crate::rule::Rule;
 use crate::violation::Violation;
-use sim_core::internal::{Micros, SECOND};
+use sim_environment::{Micros, SECOND};
 use zab_core::{Phase, Role, Summary};
 use zk_types::{Standing, Zxid};
 

@@ -7,7 +7,7 @@ use crate::rule::Rule;
 use crate::sessions::home_of;
 use crate::violation::Violation;
 use core::net::IpAddr;
-use sim_core::internal::{ConnNumber, Micros};
+use sim_environment::{ConnNumber, Micros};
 use sim_model::bytes::{Bytes, Malformed};
 use sim_model::model::code;
 use sim_model::wire::{FrameKind, connect, connected, opcode};

@@ -3,7 +3,7 @@
 
 use crate::names::Machine;
 use serde::{Deserialize, Serialize};
-use sim_core::internal::{Micros, Port, Survival};
+use sim_environment::{Micros, Port, Survival};
 
 /// How a server stops, and when it restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]

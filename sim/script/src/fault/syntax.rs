@@ -9,7 +9,7 @@ use crate::words::{self, Parsed, Quoted, Words, from_keyword, invalid, keyword, 
 use core::fmt::Display;
 use core::marker::PhantomData;
 use core::str::FromStr;
-use sim_core::internal::{Dials, IoFault, LieKind, Micros, Port, Side, Survival};
+use sim_environment::{Dials, IoFault, LieKind, Micros, Port, Side, Survival};
 
 pub trait Syntax {
     type Value;

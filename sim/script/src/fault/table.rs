@@ -7,7 +7,7 @@ use crate::names::ConnName;
 use crate::words::{Parsed, SyntaxError, Words};
 use core::fmt;
 use core::str::FromStr;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 
 /// One row of the table of faults.
 pub(super) struct Row {

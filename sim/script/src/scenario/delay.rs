@@ -1,7 +1,7 @@
 //! Moves the rest of a scenario to a later time.
 
 use super::Scenario;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 
 /// An `at` line. Lines compare in the order in which they are due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -7,7 +7,7 @@ use super::promised::is_request;
 use super::reply::{is_failure, reply_begins_with};
 use crate::words::{Time, duration, numbered};
 use core::fmt;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 
 /// The subjects of a transcript's lines, apart from servers and clients.
 const SUBJECTS: [&str; 4] = ["all", "fault", "operator", "skipped"];

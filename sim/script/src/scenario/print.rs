@@ -6,7 +6,7 @@ use crate::script::Line;
 use crate::settings::Settings;
 use crate::words::Time;
 use serde_json::Value;
-use sim_core::internal::{Domain, Rule};
+use sim_environment::{Domain, Rule};
 
 impl Scenario {
     /// The text of the scenario, in the form that [`Scenario::read`] reads.

@@ -11,7 +11,7 @@ use crate::options::Profile;
 use crate::script::{Ask, Line, Op, Script};
 use crate::settings::Settings;
 use crate::words::{Parsed, SyntaxError, Words, duration, invalid, numbered};
-use sim_core::internal::{Domain, NoiseRules, Rule};
+use sim_environment::{Domain, NoiseRules, Rule};
 use std::collections::BTreeMap;
 
 /// An invalid line in a scenario.

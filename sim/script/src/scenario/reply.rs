@@ -4,7 +4,7 @@ use super::layout::{begins_with, parts, split_unquoted, with_single_spaces};
 use crate::words::{Parsed, Time, Word, Words, duration, invalid};
 use client_core::{ClientError, PartError};
 use core::fmt;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use zk_types::ErrorCode;
 
 const NO_REPLY: &str = "no reply";

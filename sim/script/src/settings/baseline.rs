@@ -5,7 +5,7 @@ use crate::policy::Policy;
 use crate::settings::patterns::Patterns;
 use crate::settings::security::PeerAuth;
 use crate::settings::{DiskSettings, Locality, ReadOnly, Settings, Throttles, WorkWeights};
-use sim_core::internal::{NetKnobs, Volume};
+use sim_environment::{NetKnobs, Volume};
 
 impl Default for Settings {
     fn default() -> Self {

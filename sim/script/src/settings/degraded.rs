@@ -3,7 +3,7 @@
 
 use super::Settings;
 use serde::{Deserialize, Serialize};
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]

@@ -30,7 +30,7 @@ use crate::fault::FaultKind;
 use crate::options::Profile;
 use crate::settings::security::PeerAuth;
 use crate::settings::{DiskSettings, Settings};
-use sim_core::internal::{Micros, Rng};
+use sim_environment::{Micros, Rng};
 use std::ops::RangeInclusive;
 
 /// The ranges from which the size of a run is drawn.

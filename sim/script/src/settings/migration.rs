@@ -3,7 +3,7 @@
 
 use crate::names::Machine;
 use serde::{Deserialize, Serialize};
-use sim_core::internal::Port;
+use sim_environment::Port;
 
 /// The voters of the old ensemble.
 pub const VOTERS: usize = 3;

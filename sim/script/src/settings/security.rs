@@ -3,7 +3,7 @@
 use crate::policy::{Policy, Schemes};
 use crate::settings::Settings;
 use serde::{Deserialize, Serialize};
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 
 /// Limits at which a server drops requests or connections. The default has none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

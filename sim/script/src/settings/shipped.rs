@@ -2,7 +2,7 @@
 //! `sim-engine` compares them with the library's defaults.
 
 use super::{Rollout, Settings, Throttles};
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 
 /// A day, with the two-second tick of the sample `zoo.cfg`.
 const SCRUB_TICKS: u64 = 43_200;

@@ -1,7 +1,7 @@
 //! The plans of scenarios for real servers.
 
 use crate::real::{Direction, Operation, Plan};
-use sim_core::internal::Port;
+use sim_environment::Port;
 use sim_script::names::Machine;
 use sim_script::scenario::Scenario;
 

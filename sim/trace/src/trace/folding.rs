@@ -1,7 +1,7 @@
 //! The timed lines of a failure report.
 
 use super::clock;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_oracles::violation::{Act, Violation};
 
 /// The line that names the rule, in a run that stopped at `end`.

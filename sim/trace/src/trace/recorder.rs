@@ -6,7 +6,7 @@ mod partitions;
 use super::{EventId, Header, Kind, Lane, LaneId, LaneKind, Trace, TraceEvent};
 use crate::trace::state::{ServerState, State};
 use crate::trace::streams::Streams;
-use sim_core::internal::{ConnNumber, Micros, Node, Port, Side, SimDisk};
+use sim_environment::{ConnNumber, Micros, Node, Port, Side, SimDisk};
 use sim_model::image::Image;
 use sim_script::names::{client_name, server_name, zxid_name};
 use std::collections::{BTreeMap, VecDeque};

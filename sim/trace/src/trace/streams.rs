@@ -5,7 +5,7 @@ use super::EventId;
 use crate::trace::application::Application;
 use crate::trace::description::Description;
 use crate::trace::frames::{ClientFrames, between_servers};
-use sim_core::internal::{ConnNumber, Node, Port, Side};
+use sim_environment::{ConnNumber, Node, Port, Side};
 use sim_model::peer_frames::skip_authentication;
 use std::collections::{BTreeMap, VecDeque};
 

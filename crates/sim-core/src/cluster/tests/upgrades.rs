@@ -78,7 +78,7 @@ fn a_rolling_upgrade_migrates_the_state() {
     for seed in 0..6 {
         let (taken, closed_at) = upgrade::<1>(seed, Command::Buy);
         assert_eq!(taken, 60);
-        assert!(closed_at > Some(ms(crate::clock::START_WALL_MS.unsigned_abs())));
+        assert!(closed_at > Some(ms(sim_environment::START_WALL_MS.unsigned_abs())));
     }
 }
 

@@ -7,7 +7,7 @@ use crate::migration::apache::pipeline::Work;
 use crate::migration::apache::state::Logged;
 use crate::migration::is_classic;
 use client_core::ClientRequest;
-use sim_core::internal::{ConnNumber, Micros, Side};
+use sim_environment::{ConnNumber, Micros, Side};
 use sim_model::evidence::FEATURES;
 use sim_script::names::Machine;
 use sim_script::settings::migration::{Release, VOTERS};

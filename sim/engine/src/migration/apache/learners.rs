@@ -8,7 +8,7 @@ use crate::migration::apache::state::Logged;
 use apache_peer::{Kind, Packet};
 use jute::{Reader, Writer};
 use ops_core::finish::CUTOVER_ZNODE;
-use sim_core::internal::{ConnNumber, Micros, Side};
+use sim_environment::{ConnNumber, Micros, Side};
 use sim_oracles::service::ActivityReports;
 use sim_oracles::violation::Violation;
 use zk_proto::{OpCode, decode_op};

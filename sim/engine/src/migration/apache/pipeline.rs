@@ -7,7 +7,7 @@ use crate::event::OperatorEvent;
 use crate::host::Context;
 use crate::migration::apache::state::Logged;
 use ops_core::finish::CUTOVER_ZNODE;
-use sim_core::internal::{ConnNumber, Micros, START_WALL_MS};
+use sim_environment::{ConnNumber, Micros, START_WALL_MS};
 use sim_oracles::violation::Violation;
 use sim_script::settings::migration::Release;
 use zk_proto::Xid;

@@ -3,7 +3,7 @@
 
 use crate::migration::apache::Apache;
 use ops_core::finish::Options;
-use sim_core::internal::{Node, Rng};
+use sim_environment::{Node, Rng};
 use sim_script::names::server_name;
 use sim_script::settings::migration::{Setup, host};
 use std::time::Duration;

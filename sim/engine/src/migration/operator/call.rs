@@ -3,7 +3,7 @@
 
 use crate::handle::Handle;
 use ops_core::finish::{CUTOVER_ZNODE, Identity, Input, Output, Write, WriteError};
-use sim_core::internal::{Micros, Side, SocketEvent, SocketIo};
+use sim_environment::{Micros, Side, SocketEvent, SocketIo};
 use sim_model::wire::Tap;
 use zk_proto::{
     ConnectRequest, ConnectResponse, FRAME_BYTES_MAX_DEFAULT, FrameDecoder, Incoming, OpCode,

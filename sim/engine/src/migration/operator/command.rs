@@ -7,7 +7,7 @@ use crate::migration::apache::Apache;
 use crate::migration::operator::arguments::resolve;
 use crate::migration::operator::call::Call;
 use ops_core::finish::{Error, Finish, Input, Options, Output, Write};
-use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent};
+use sim_environment::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::bound::Bound;

@@ -3,7 +3,7 @@
 use super::{RestorePlan, is_ephemeral, may_grow};
 use crate::operator::true_wall;
 use ops_core::restore::Failure;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_model::acl::Acl;
 use sim_model::txn::{self, Change};
 use sim_oracles::ledger::Ledger;

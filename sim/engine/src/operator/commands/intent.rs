@@ -4,7 +4,7 @@
 use super::role_of;
 use crate::operator::id_of;
 use ops_core::members::Command;
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 use sim_oracles::reconfig::one_line;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;

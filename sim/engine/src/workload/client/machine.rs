@@ -3,7 +3,7 @@
 use client_core::{Auth, Client, ClientConfig, ReadOnlyServers, Unreachable};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use sim_core::internal::{Domain, Noise};
+use sim_environment::{Domain, Noise};
 use sim_oracles::clients::Timers;
 use sim_script::policy::SASL_USERS;
 use sim_script::settings::{MemberLists, ReadOnly, Settings};

@@ -9,7 +9,7 @@ use crate::host::Context;
 use client_core::{
     ClientError, ConnectionState, End, Loss, Output, Response, Ticket, WatchedEvent,
 };
-use sim_core::internal::{Domain, Micros, Port, Side};
+use sim_environment::{Domain, Micros, Port, Side};
 use sim_model::txn::{self, Change, Created};
 use sim_model::wire::{FrameKind, Tap};
 use sim_oracles::availability::Incident;

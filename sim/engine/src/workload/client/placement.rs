@@ -3,7 +3,7 @@
 use super::{ClientMode, SimClient};
 use crate::host::Context;
 use client_core::Loss;
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 use sim_model::wire::Tap;
 use sim_oracles::availability::{ClientState, Incident};
 use sim_oracles::violation::Violation;

@@ -5,7 +5,7 @@ use super::{ClientMode, SimClient};
 use crate::host::Context;
 use crate::panics;
 use client_core::{Roster, Ticket, Transport};
-use sim_core::internal::Domain;
+use sim_environment::Domain;
 use sim_model::wire::Tap;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;

@@ -1,7 +1,7 @@
 //! How the client libraries of other languages keep a connection. Sources: Apache's
 //! `ClientCnxn.java` and `zookeeper.c`, and kazoo's `connection.py`.
 
-use sim_core::internal::{Micros, Rng, SECOND};
+use sim_environment::{Micros, Rng, SECOND};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Library {

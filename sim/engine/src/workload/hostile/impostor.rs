@@ -7,7 +7,7 @@
 
 use crate::host::Host;
 use quorum_proto::{Handshake, Hello, PeerFrame, PortKind, Process};
-use sim_core::internal::{Port, Rng};
+use sim_environment::{Port, Rng};
 use zab_core::DiskMark;
 use zk_types::ServerId;
 

@@ -1,7 +1,7 @@
 //! An intruder on the quorum and election ports that tries to authenticate without valid
 //! credentials.
 
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 use sim_model::login::digest_md5::{FOR_CLIENTS, FOR_PEERS, Response, directive};
 use sim_oracles::peer_auth::{IN_PROGRESS, SUCCESS, packet};
 use sim_script::members::address;

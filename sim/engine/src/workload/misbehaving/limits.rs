@@ -2,7 +2,7 @@
 
 use super::{PERSISTENT, create, exists};
 use crate::workload::raw::Message;
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 use sim_model::acl::perms;
 use sim_model::evidence::KEEPER_FLAGS;
 use sim_model::wire::opcode;

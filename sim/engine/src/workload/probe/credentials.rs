@@ -2,7 +2,7 @@
 //! of a connection.
 
 use crate::workload::raw::Message;
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 use sim_model::evidence::KEEPER_FLAGS;
 use sim_model::login::digest_md5::{FOR_CLIENTS, FOR_PEERS, Response};
 use sim_model::wire::{Tap, opcode};

@@ -4,7 +4,7 @@
 
 use crate::workload::probe::credentials::LOGINS;
 use crate::workload::raw::Message;
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 use sim_model::acl::perms;
 use sim_model::evidence::TOP;
 use sim_model::login::digest_id;

@@ -9,7 +9,7 @@ use recipes::{
     Addition, Attendance, Cache, Claim, Consumer, Contender, Delivery, Form, Gate, Lease,
     Participant, Place, Pool, Presence, Producer, Seat, Standing, Tenure,
 };
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 use zk_types::{Acl, SessionId};
 
 /// The directory of each recipe.

@@ -7,7 +7,7 @@ use crate::fault::FaultKind;
 use crate::options::Profile;
 use crate::settings::patterns::{Pattern, Patterns};
 use crate::settings::{Locality, MemberLists, ReadOnly, Rollout, Settings, WorkWeights};
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 
 pub(super) fn work(rng: &mut Rng, seed: u64) -> WorkWeights {
     let mut weight = |most: u64| u32::try_from(rng.range(0, most)).expect("small");

@@ -5,7 +5,7 @@ use super::{clients, defaults, latency_range, network};
 use crate::draws::Stream;
 use crate::options::Profile;
 use crate::settings::{Crowd, Rollout, Settings};
-use sim_core::internal::{Rng, SECOND};
+use sim_environment::{Rng, SECOND};
 
 pub(super) fn settings(seed: u64, has_defaults: bool) -> Settings {
     let rng = &mut Rng::new(seed, Stream::Settings, 0);

@@ -3,7 +3,7 @@
 
 use crate::fault::FaultKind;
 use crate::settings::{Locality, ReadOnly, Rollout, Settings, Throttles};
-use sim_core::internal::{Micros, SECOND};
+use sim_environment::{Micros, SECOND};
 
 /// The percentage of runs that use the default configuration.
 pub(super) const PERCENT: u32 = 40;

@@ -6,7 +6,7 @@ use crate::draws::Stream;
 use crate::options::Profile;
 use crate::settings::degraded::{Degraded, Placement, Timing};
 use crate::settings::{Locality, Rollout, Settings};
-use sim_core::internal::{Rng, SECOND};
+use sim_environment::{Rng, SECOND};
 
 /// How long the faults last, in units of `syncLimit`. An election alone may take ten.
 const LENGTH: u64 = 16;

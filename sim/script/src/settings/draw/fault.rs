@@ -4,7 +4,7 @@ use super::substream::Substream;
 use crate::fault::{Family, FaultKind, InProgress};
 use crate::options::Profile;
 use crate::settings::Settings;
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 
 /// These are added until a run has three kinds of fault, because a single kind may seldom be
 /// applicable.

@@ -9,7 +9,7 @@ use crate::settings::deployment::Layout;
 use crate::settings::patterns::Pattern;
 use crate::settings::security::PeerAuth;
 use crate::settings::{Locality, ReadOnly, Rollout, Settings};
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 
 /// A mechanism of the server, and the runs that stress it.
 pub(super) struct Mechanism {

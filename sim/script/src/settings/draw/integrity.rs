@@ -5,7 +5,7 @@
 use super::substream::Substream;
 use crate::fault::FaultKind;
 use crate::settings::{Rollout, Settings};
-use sim_core::internal::Micros;
+use sim_environment::Micros;
 
 /// A scrub must begin before the run's deadline for recovery.
 const SCRUB_INTERVAL_MAX: Micros = 20_000_000;

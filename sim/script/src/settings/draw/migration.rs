@@ -6,7 +6,7 @@ use crate::fault::FaultKind;
 use crate::options::Profile;
 use crate::settings::Settings;
 use crate::settings::migration::{Release, Setup, VOTERS};
-use sim_core::internal::{Port, Rng};
+use sim_environment::{Port, Rng};
 
 /// A short run with the sizes and faults of `lite`. Features that an Apache leader would have to
 /// take part in keep their defaults.

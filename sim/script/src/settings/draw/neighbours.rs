@@ -4,7 +4,7 @@ use super::defaults;
 use crate::draws::Stream;
 use crate::settings::deployment::{Deployment, Layout};
 use crate::settings::{Rollout, Settings};
-use sim_core::internal::{Rng, SECOND};
+use sim_environment::{Rng, SECOND};
 
 pub(super) fn settings(seed: u64, has_defaults: bool) -> Settings {
     let rng = &mut Rng::new(seed, Stream::Settings, 0);

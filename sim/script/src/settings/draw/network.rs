@@ -4,7 +4,7 @@
 use super::rate;
 use super::substream::Substream;
 use crate::options::Profile;
-use sim_core::internal::{LatencyModel, Micros, NetKnobs, Rng};
+use sim_environment::{LatencyModel, Micros, NetKnobs, Rng};
 
 pub(super) fn draw(rng: &mut Rng, seed: u64, profile: Profile, tick: Micros) -> NetKnobs {
     let latency_min = rng.log_uniform(20, 500);

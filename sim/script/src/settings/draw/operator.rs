@@ -3,7 +3,7 @@
 
 use crate::draws::Stream;
 use crate::settings::Settings;
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 
 /// The number of servers. Most runs have enough to keep a quorum while one is replaced.
 pub(super) fn servers(seed: u64) -> usize {

@@ -2,7 +2,7 @@
 //! snapshots.
 
 use super::substream::Substream;
-use sim_core::internal::Volume;
+use sim_environment::Volume;
 
 /// Enough for two copies of the largest tree, and some log.
 const VOLUME_BYTES_MIN: u64 = 1 << 20;

@@ -2,7 +2,7 @@
 //! change the others.
 
 use crate::draws::Stream;
-use sim_core::internal::Rng;
+use sim_environment::Rng;
 
 /// Stream 0 draws the settings that are not listed here.
 #[derive(Clone, Copy, Debug)]

@@ -4,7 +4,7 @@ use super::substream::Substream;
 use crate::options::Profile;
 use crate::settings::Settings;
 use crate::settings::security::PeerAuth;
-use sim_core::internal::SECOND;
+use sim_environment::SECOND;
 
 impl Settings {
     pub(super) fn add_surroundings(&mut self, seed: u64, profile: Profile) {

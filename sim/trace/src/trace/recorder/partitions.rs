@@ -2,7 +2,7 @@
 
 use super::{Recorder, port_name};
 use crate::trace::Kind;
-use sim_core::internal::{Node, Port};
+use sim_environment::{Node, Port};
 use std::collections::BTreeMap;
 
 impl Recorder {

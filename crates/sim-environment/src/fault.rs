@@ -52,7 +52,8 @@ pub enum Fault {
 }
 
 impl Fault {
-    pub(crate) fn highest_machine(self) -> Option<usize> {
+    /// The highest machine that this fault names, if it names any.
+    pub fn highest_machine(self) -> Option<usize> {
         match self {
             Fault::Crash(machine)
             | Fault::PowerLoss(machine)

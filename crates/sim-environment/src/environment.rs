@@ -137,7 +137,7 @@ impl Environment {
     }
 
     /// Like [`Environment::new`], with the delays of the network and of syncs divided by `speed`.
-    pub(crate) fn with_speed(seed: u64, servers: usize, speed: u64) -> Self {
+    pub fn with_speed(seed: u64, servers: usize, speed: u64) -> Self {
         let noise = Noise::new(seed, &NoiseRules::default());
         let mut rng = Rng::new(seed, 0, 0);
         let latency_min = rng.log_uniform(20, 500).div_ceil(speed);
@@ -204,7 +204,7 @@ impl Environment {
     }
 
     /// A machine's monotonic clock at a later true time.
-    pub(crate) fn instant_at(&self, machine: usize, at: Micros) -> Instant {
+    pub fn instant_at(&self, machine: usize, at: Micros) -> Instant {
         self.machines[machine].clock.local(at)
     }
 
@@ -282,7 +282,7 @@ impl Environment {
     }
 
     /// Delays a machine's next batch, because its process has worked for this long.
-    pub(crate) fn keep_busy(&mut self, machine: usize, time: Micros) {
+    pub fn keep_busy(&mut self, machine: usize, time: Micros) {
         if let Some(process) = self.process(machine) {
             process.busy_until += time;
         }

@@ -25,7 +25,7 @@ impl SimDisk {
 
     /// Flips a bit in a log segment or in the newest snapshot, unless recovery would take that for
     /// a torn write.
-    pub(crate) fn corrupt_log(&mut self, rng: &mut Rng) {
+    pub fn corrupt_log(&mut self, rng: &mut Rng) {
         let snapshot = self.newest_snapshot();
         let files = self.durable_files();
         let files = files

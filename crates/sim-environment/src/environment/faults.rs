@@ -50,7 +50,7 @@ impl Environment {
 
     /// Gives a running process new sockets and disk queues, without an event. It then recovers from
     /// its disk again.
-    pub(crate) fn renew_process(&mut self, machine: usize) {
+    pub fn renew_process(&mut self, machine: usize) {
         self.replace_process(machine);
         self.stopped.retain(|it| *it != machine);
         self.process(machine).expect("it has started").inbox.clear();
