@@ -1,6 +1,6 @@
 //! The looking role: drives an [`Election`] with timers and notifications.
 
-use crate::context::{Context, Next};
+use crate::context::Context;
 use crate::election::{Election, Recipients, Verdict};
 use crate::interface::{CloseReason, LinkId, Role};
 use crate::learners::Waiting;
@@ -11,6 +11,7 @@ use crate::server_set::ServerSet;
 use crate::setbacks::Event;
 use crate::standing::{counts_among, may_propose};
 use crate::timers::Timer;
+use crate::transition::{LOOK, Next, STAY, Transition};
 use crate::violation::Violation;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -58,7 +59,7 @@ impl Looking {
         };
         // The server cannot vote while its log is being replaced.
         if cx.store.is_installing() {
-            return (looking, Next::Stay);
+            return (looking, STAY);
         }
         let next = looking.begin(cx, now);
         (looking, next)
@@ -129,7 +130,7 @@ impl Looking {
         received: &Notification,
     ) -> Next {
         if cx.store.is_installing() {
-            return Next::Stay;
+            return STAY;
         }
         let out_of_reach = cx.setbacks.avoided();
         if received.vote.is_some() && !out_of_reach.contains(from) {
@@ -213,7 +214,7 @@ impl Looking {
         if !cx.store.is_installing() && (silent || has_not_voted) {
             self.begin(cx, now)
         } else {
-            Next::Stay
+            STAY
         }
     }
 
@@ -232,11 +233,11 @@ impl Looking {
                 }
                 if now.since(self.began_at) >= cx.dial_timeout() {
                     if let Some(vote) = self.election.best_claimed_leader(cx.setbacks.avoided()) {
-                        return Next::Follow { vote };
+                        return Next::Break(Transition::Follow { vote });
                     }
                     if !cx.setbacks.is_remote() && !cx.electorate().is_quorum(self.within_reach) {
                         cx.setbacks.on(Event::NoVotes);
-                        return Next::LOOK;
+                        return LOOK;
                     }
                 }
                 let is_alone = !cx.electorate().is_quorum(self.within_reach);
@@ -272,11 +273,11 @@ impl Looking {
                 self.resend_after = (self.resend_after * 2).min(longest);
                 cx.notify_all(self.election.vote(), PeerState::Looking);
                 self.arm_resend(cx, now);
-                Next::Stay
+                STAY
             }
             Timer::Finalize => match self.finalizing.take() {
                 Some(vote) => self.decide(cx, self.election.finalize(vote)),
-                None => Next::Stay,
+                None => STAY,
             },
             Timer::Dial
             | Timer::Connect
@@ -322,7 +323,7 @@ impl Looking {
             .iter_mut()
             .find(|(_, waiting)| waiting.link == link)
         else {
-            return Next::Stay;
+            return STAY;
         };
         let peer = *peer;
         if let Message::FollowerInfo { accepted, standing } = message
@@ -331,9 +332,9 @@ impl Looking {
             waiting.info = Some((*accepted, *standing));
             return if cx.votes(peer) && cx.on_contact(peer, *standing, PeerState::Looking).is_some()
             {
-                Next::LOOK
+                LOOK
             } else if cx.store.is_installing() {
-                Next::Stay
+                STAY
             } else {
                 self.evaluate(cx, now)
             };
@@ -341,7 +342,7 @@ impl Looking {
         self.waiting.remove(&peer);
         cx.illegal(peer, message.name(), Violation::WrongPhase);
         cx.close(link, CloseReason::Illegal);
-        Next::Stay
+        STAY
     }
 
     fn arm_resend(&mut self, cx: &mut Context, now: Instant) {
@@ -366,13 +367,13 @@ impl Looking {
         if (is_needed_without_weight || !may_propose(cx.standing()))
             && let Some(vote) = self.election.best_claimed_leader(cx.setbacks.avoided())
         {
-            return Next::Follow { vote };
+            return Next::Break(Transition::Follow { vote });
         }
         match self.election.verdict(&cx.electorate(), self.unreachable) {
             Verdict::Open => {
                 self.finalizing = None;
                 cx.timers.clear(Timer::Finalize);
-                Next::Stay
+                STAY
             }
             Verdict::Leaning(vote) => {
                 if self.finalizing != Some(vote) {
@@ -381,7 +382,7 @@ impl Looking {
                     mutant!("finalize-wait-doubled", wait = wait * 2);
                     cx.set_timer(Timer::Finalize, now + wait);
                 }
-                Next::Stay
+                STAY
             }
             decided @ Verdict::Decided { .. } => self.decide(cx, decided),
         }
@@ -394,13 +395,13 @@ impl Looking {
             support,
         } = verdict
         else {
-            return Next::Stay;
+            return STAY;
         };
         cx.round = round;
         if vote.leader == cx.me {
-            Next::Lead { vote, support }
+            Next::Break(Transition::Lead { vote, support })
         } else {
-            Next::Follow { vote }
+            Next::Break(Transition::Follow { vote })
         }
     }
 }

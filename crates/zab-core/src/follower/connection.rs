@@ -1,12 +1,13 @@
 //! Connects to the leader, with exponential backoff and a short timeout: an election costs less
 //! than waiting for a dead server.
 
-use crate::context::{Context, Next};
+use crate::context::Context;
 use crate::follower::{Follower, NO_LINK, Stage};
 use crate::interface::LinkId;
 use crate::io::Output;
 use crate::setbacks::Event;
 use crate::timers::Timer;
+use crate::transition::{Next, STAY};
 use core::time::Duration;
 use zk_types::{Instant, mutant};
 
@@ -73,16 +74,16 @@ impl Follower {
     pub(crate) fn on_disconnected(&mut self, cx: &mut Context, now: Instant, link: LinkId) -> Next {
         if link != self.link {
             self.forget_observer(cx, link);
-            return Next::Stay;
+            return STAY;
         }
         self.link = NO_LINK;
         if !matches!(self.stage, Stage::Dialling) {
-            mutant!("follower-ignores-a-closed-link", return Next::Stay);
+            mutant!("follower-ignores-a-closed-link", return STAY);
             return self.give_up();
         }
         cx.set_timer(Timer::Dial, now + self.redial_after);
         self.redial_after = (self.redial_after * 2).min(REDIAL_MAX);
-        Next::Stay
+        STAY
     }
 
     /// Restarts the timeout for the leader's next message.

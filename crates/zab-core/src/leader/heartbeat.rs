@@ -2,12 +2,13 @@
 //! leader that is cut off must notice almost as soon, or its clients would go on reading data that
 //! its successor has changed. Source: `zab/timers.md` §10.1.
 
-use crate::context::{Context, Next};
+use crate::context::Context;
 use crate::interface::LinkId;
 use crate::io::Note;
 use crate::leader::{Leader, Stage};
 use crate::settings::HEARTBEATS_PER_TIMEOUT;
 use crate::timers::Timer;
+use crate::transition::{LOOK, Next, STAY};
 use core::time::Duration;
 use zk_types::{Instant, mutant};
 
@@ -46,9 +47,9 @@ impl Leader {
         mutant!("isolated-leader-stays", steps_down = false);
         if steps_down {
             cx.note(Note::QuorumLost);
-            return Next::LOOK;
+            return LOOK;
         }
-        Next::Stay
+        STAY
     }
 
     /// Sends a heartbeat now. The ping makes the learners answer, so that this server does not find

@@ -19,7 +19,7 @@ mod readmission;
 mod synchronisation;
 mod transfer;
 
-use crate::context::{Context, Next};
+use crate::context::Context;
 use crate::history::Label;
 use crate::interface::{CloseReason, LinkId, Role};
 use crate::io::Note;
@@ -33,6 +33,7 @@ use crate::server_set::ServerSet;
 use crate::setbacks::Event;
 use crate::summary::Phase;
 use crate::timers::Timer;
+use crate::transition::{LOOK, Next, STAY};
 use crate::violation::Violation;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -129,7 +130,7 @@ impl Leader {
         for (peer, waiting) in waiting {
             leader.on_connected(cx, now, waiting.link, peer);
             leader.learners.adopt(&waiting);
-            if let (Some((accepted, standing)), Next::Stay) = (waiting.info, next) {
+            if let (Some((accepted, standing)), STAY) = (waiting.info, next) {
                 next = leader.on_follower_info(cx, now, waiting.link, accepted, standing);
             }
         }
@@ -204,7 +205,7 @@ impl Leader {
         message: Message,
     ) -> Next {
         let Some(learner) = self.learners.by_link.get_mut(&link) else {
-            return Next::Stay;
+            return STAY;
         };
         learner.heard_at = now;
         let what = message.name();
@@ -234,7 +235,7 @@ impl Leader {
             Message::SnapWant { id, offset } => self
                 .learners
                 .on_snap_want(cx, now, link, id, offset)
-                .map(|()| Next::Stay),
+                .map(|()| STAY),
             Message::SnapDone {
                 segments,
                 base,
@@ -247,7 +248,7 @@ impl Leader {
             Message::Pong { round } => self.on_pong(cx, now, link, round),
             Message::Sync { serial } => self.on_learner_sync(cx, link, serial),
             Message::App { bytes } => self.on_app(cx, link, bytes),
-            Message::HeartbeatAck => Ok(Next::Stay),
+            Message::HeartbeatAck => Ok(STAY),
             Message::History { .. }
             | Message::Heartbeat { .. }
             | Message::LeaderInfo { .. }
@@ -307,14 +308,14 @@ impl Leader {
                 if !is_settled && self.stage != Stage::Choosing && cx.has_other_voter() {
                     cx.on_disk_stalled();
                 }
-                Next::LOOK
+                LOOK
             }
             Timer::Heartbeat | Timer::Pulse if cx.disk_watch.holds_up_delivery(&cx.store, now) => {
-                Next::LOOK
+                LOOK
             }
             Timer::Heartbeat => self.on_heartbeat_due(cx, now),
             Timer::Pulse => self.on_pulse(cx, now),
-            Timer::Renew => Next::LOOK,
+            Timer::Renew => LOOK,
             Timer::Resend
             | Timer::Finalize
             | Timer::Dial
@@ -333,7 +334,7 @@ impl Leader {
         result: Result<(), CloseReason>,
     ) -> Next {
         match result {
-            Ok(()) => Next::Stay,
+            Ok(()) => STAY,
             Err(why) => {
                 self.drop_learner(cx, link, why);
                 self.check_support(cx)
@@ -391,12 +392,12 @@ impl Leader {
             is_supported = is_supported || self.phase() != Phase::Broadcast
         );
         if is_supported {
-            Next::Stay
+            STAY
         } else {
             if self.phase() == Phase::Broadcast {
                 cx.note(Note::QuorumLost);
             }
-            Next::LOOK
+            LOOK
         }
     }
 

@@ -1,10 +1,11 @@
 //! Resumes a learner's synchronisation after the leader has taken a snapshot, or the learner has
 //! installed one.
 
-use crate::context::{Context, Next};
+use crate::context::Context;
 use crate::interface::LinkId;
 use crate::leader::Leader;
 use crate::plan::Position;
+use crate::transition::{Next, STAY};
 use crate::violation::Violation;
 use alloc::vec::Vec;
 use zk_types::Instant;
@@ -25,12 +26,9 @@ impl Leader {
         waiting: Vec<(LinkId, Position)>,
     ) -> Next {
         for (link, position) in waiting {
-            let next = self.synchronise(cx, now, link, position);
-            if next != Next::Stay {
-                return next;
-            }
+            self.synchronise(cx, now, link, position)?;
         }
-        Next::Stay
+        STAY
     }
 
     pub(super) fn on_snap_done(
