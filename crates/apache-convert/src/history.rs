@@ -5,7 +5,7 @@
 use super::compressed::{APACHE_MAGIC, decompress, may_begin_with};
 use super::directory::ApacheFiles;
 use super::{MoveError, Unusable};
-use apache_files::{LogReader, Order, logs_behind, read_snapshot};
+use apache_files::{LogReader, Order, logs_after, read_snapshot};
 use replica::StoredState;
 use session::Sessions;
 use std::path::{Path, PathBuf};
@@ -58,7 +58,7 @@ pub(crate) fn read(
     // Replay begins at the zxid in the name: the snapshot may lack any part of a later write.
     let mut order = Order::behind(snapshot);
     let starts: Vec<Zxid> = files.logs.iter().map(|(first, _)| *first).collect();
-    let unneeded = starts.len() - logs_behind(snapshot, &starts).len();
+    let unneeded = starts.len() - logs_after(snapshot, &starts).len();
     for (_, path) in &files.logs[unneeded..] {
         loader.replay_file(path, &mut order, log)?;
     }

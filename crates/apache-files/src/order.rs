@@ -6,7 +6,7 @@ use zk_types::Zxid;
 /// sorted.
 ///
 /// Source: `operations.md` §3.4.
-pub fn logs_behind(snapshot: Zxid, logs: &[Zxid]) -> &[Zxid] {
+pub fn logs_after(snapshot: Zxid, logs: &[Zxid]) -> &[Zxid] {
     let begun_before = logs.partition_point(|first| *first <= snapshot);
     &logs[begun_before.saturating_sub(1)..]
 }

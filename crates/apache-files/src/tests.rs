@@ -249,9 +249,9 @@ fn names_are_those_of_apache() {
 fn logs_are_read_from_the_last_one_that_begins_before_the_snapshot() {
     let logs = [1, 5, 9].map(Zxid);
     for (snapshot, first) in [(0, 0), (1, 0), (4, 0), (5, 1), (8, 1), (9, 2), (20, 2)] {
-        assert_eq!(logs_behind(Zxid(snapshot), &logs), &logs[first..]);
+        assert_eq!(logs_after(Zxid(snapshot), &logs), &logs[first..]);
     }
-    assert!(logs_behind(Zxid(3), &[]).is_empty());
+    assert!(logs_after(Zxid(3), &[]).is_empty());
 }
 
 #[test]

@@ -19,7 +19,7 @@ use sim_script::options::{Options, Tracing};
 use sim_script::script::{Op, Script};
 use sim_trace::notes::Notes;
 use sim_trace::story;
-use sim_trace::trace::{LaneId, ServerState, State};
+use sim_trace::trace::{LaneId, ServerState, State, Status};
 use std::collections::BTreeMap;
 use zab_core::Role;
 
@@ -462,12 +462,12 @@ impl Run {
         notes.record(|recorder| {
             recorder.disk_seen(machine, env.disk(machine));
             let mut state = ServerState {
-                process: server.starts,
+                starts: server.starts,
                 on_disk: recorder.on_disk(machine),
                 ..ServerState::default()
             };
             if let Some(replica) = &server.replica {
-                state = running_state(replica, false, &state);
+                state = running_state(replica, Status::Up, &state);
             }
             recorder.state(
                 LaneId::try_from(machine).expect("few machines"),

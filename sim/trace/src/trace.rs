@@ -17,7 +17,7 @@ mod subject;
 mod text;
 
 pub use self::recorder::Recorder;
-pub use self::state::{ClientState, ServerState, State};
+pub use self::state::{ClientState, ServerRole, ServerState, State, Status};
 use postcard::{DecodeError, DeserializerError};
 use serde::{Deserialize, Serialize};
 use sim_environment::Micros;

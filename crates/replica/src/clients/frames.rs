@@ -305,7 +305,7 @@ impl Clients {
         let has_capacity = self.throttled.len() == 0 && is_below;
         let is_throttled = requests_max > 0 && !has_capacity;
         let round = self.read_rounds.needed_by(frame);
-        if !is_throttled && round == 0 && connection.throttled.requests == 0 {
+        if !is_throttled && round.is_none() && connection.throttled.requests == 0 {
             return self.on_request(now, conn, session, frame);
         }
         connection.throttled.requests += 1;

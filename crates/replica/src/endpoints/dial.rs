@@ -10,7 +10,7 @@ use core::net::IpAddr;
 use core::time::Duration;
 use zab_core::LinkId;
 use zab_links::PeerPort;
-use zk_types::{Instant, MemberAddress, ServerId, mutant};
+use zk_types::{Instant, MemberAddress, PeerRole, ServerId, mutant};
 
 /// A route counts as blocked once dials have waited this long without an answer. Most firewalls
 /// drop packets silently, and the protocol abandons a dial before the system reports a timeout.
@@ -69,7 +69,7 @@ impl Dials {
         &self,
         addresses: &[MemberAddress],
         port: PeerPort,
-        is_observer: bool,
+        role: PeerRole,
     ) -> Vec<Route> {
         let route = |address: &MemberAddress, number, is_observer_port| Route {
             address: DialAddress::new(address.host.clone(), number),
@@ -81,7 +81,7 @@ impl Dials {
         });
         let observer_port = self
             .observer_port
-            .filter(|_| is_observer && port == PeerPort::Quorum);
+            .filter(|_| role == PeerRole::Observer && port == PeerPort::Quorum);
         let for_observers = addresses
             .iter()
             .filter_map(|address| Some(route(address, observer_port?, true)));
@@ -95,7 +95,7 @@ impl Dials {
         addresses: &[MemberAddress],
         port: PeerPort,
     ) -> bool {
-        let routes = self.routes(addresses, port, true);
+        let routes = self.routes(addresses, port, PeerRole::Observer);
         routes.iter().any(|route| route.address == *dialled)
     }
 

@@ -8,6 +8,7 @@
 use super::Replica;
 use super::awaited::Awaited;
 use super::digests::reliable_learners;
+use super::members::Admission;
 use super::readiness::expect_version;
 use crate::envelope::Origin;
 use crate::leader::{Effect, Submission};
@@ -191,13 +192,15 @@ impl Replica {
     /// A server that was removed in its absence never gets the record that says so. It must not go on
     /// to serve its old data in read-only mode.
     pub(super) fn on_unlisted(&mut self) {
-        if self.is_unlisted || matches!(self.role, Role::Leading { .. } | Role::Following { .. }) {
+        if self.admission == Admission::Refused
+            || matches!(self.role, Role::Leading { .. } | Role::Following { .. })
+        {
             return;
         }
         if self.may_serve() {
             self.notify(Notice::Removed);
         }
-        (self.is_unlisted, self.is_joining_observer) = (true, false);
+        self.admission = Admission::Refused;
         self.end_service();
         self.clients.stop_serving();
     }

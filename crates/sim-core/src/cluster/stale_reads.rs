@@ -30,40 +30,41 @@ impl<M: Checkable> Cluster<M> {
     }
 
     pub(super) fn on_files_lost(&mut self, node: usize) {
-        self.hosts[node].missing = self.oracle.history.len();
+        self.hosts[node].lost_commands = Some(self.oracle.history.len());
     }
 
-    /// A node that restarts as a member, with all that it had lost in its log, has caught up. It may
-    /// have stopped before it applied that, and a restart may take any node's state back.
+    /// Call this when a node has started. If it is a member, and its log has all that it once lost,
+    /// it has caught up. Its state may still be older, as after any restart, and that is no fault.
     pub(super) fn note_recovered_log(&mut self, node: usize) {
         let host = &mut self.hosts[node];
-        let last_lost = self.oracle.history[..host.missing].last();
+        let last_lost = (host.lost_commands).and_then(|count| self.oracle.history[..count].last());
         if let (Some(running), Some(lost)) = (host.get(), last_lost)
             && running.summary().standing == Standing::Member
             && running.summary().last >= lost.context.zxid
         {
-            host.missing = 0;
+            host.lost_commands = None;
         }
+    }
+
+    /// Notes that a node has applied again all that it had lost, if it has.
+    pub(super) fn note_applied(&mut self, node: usize) {
+        let host = &mut self.hosts[node];
+        let applied = host.get().map(|running| running.count());
+        host.lost_commands.take_if(|lost| applied >= Some(*lost));
     }
 
     /// Checks what a stale read would show now. This runs after every batch, because a test's own
     /// reads would miss a state that is wrong only for a moment.
     pub(super) fn check_stale_position(&mut self, node: usize) -> Check {
-        let host = &mut self.hosts[node];
-        let Some(running) = host.get() else {
+        let host = &self.hosts[node];
+        let Some((count, zxid)) = host.get().and_then(|running| running.stale_position()) else {
             return Ok(());
         };
-        let (applied, position) = (running.count(), running.stale_position());
-        if applied >= host.missing {
-            host.missing = 0;
-        }
-        match position {
-            None => Ok(()),
-            Some((count, _)) if count < host.missing => Err(format!(
-                "stale read: node {node} lost its files after {} commands, and shows the state after {count}",
-                host.missing
+        match host.lost_commands {
+            Some(lost) if count < lost => Err(format!(
+                "stale read: node {node} lost its files after {lost} commands, and shows the state after {count}"
             )),
-            Some((count, zxid)) => self.oracle.check_position(node, count, zxid),
+            _ => self.oracle.check_position(node, count, zxid),
         }
     }
 }

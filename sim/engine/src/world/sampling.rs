@@ -6,7 +6,7 @@ use crate::workload::client::SimClient;
 use crate::world::World;
 use replica::Replica;
 use sim_oracles::violation::Violation;
-use sim_trace::trace::{LaneId, Recorder, ServerState, State, Trace};
+use sim_trace::trace::{LaneId, Recorder, ServerRole, ServerState, State, Status, Trace};
 use zab_core::{LearnerSummary, Role};
 
 impl World {
@@ -56,32 +56,32 @@ impl World {
 fn trace_state(host: &Host, on_disk: u64) -> ServerState {
     let (inputs, disk_operations) = host.queues();
     let state = ServerState {
-        process: host.process,
+        starts: host.process,
         on_disk,
         inputs,
         disk_operations,
         ..ServerState::default()
     };
     match host.replica() {
-        Some(replica) => running_state(replica, !host.is_active(), &state),
+        Some(replica) if host.is_active() => running_state(replica, Status::Up, &state),
+        Some(replica) => running_state(replica, Status::Paused, &state),
         None => state,
     }
 }
 
-pub fn running_state(replica: &Replica, is_paused: bool, state: &ServerState) -> ServerState {
+pub fn running_state(replica: &Replica, status: Status, state: &ServerState) -> ServerState {
     let observed = replica.observe();
     let zab = &observed.zab;
     let (role, leader) = match zab.role {
-        Role::Looking => ("looking", None),
-        Role::LeadingPrepare { .. } => ("preparing to lead", None),
-        Role::Leading { .. } => ("leading", None),
-        Role::FollowingPrepare { leader } => ("joining", Some(leader.0)),
-        Role::Following { leader, .. } => ("following", Some(leader.0)),
+        Role::Looking => (ServerRole::Looking, None),
+        Role::LeadingPrepare { .. } => (ServerRole::PreparingToLead, None),
+        Role::Leading { .. } => (ServerRole::Leading, None),
+        Role::FollowingPrepare { leader } => (ServerRole::Joining, Some(leader.0)),
+        Role::Following { leader, .. } => (ServerRole::Following, Some(leader.0)),
     };
     ServerState {
-        is_up: true,
-        is_paused,
-        role: role.to_owned(),
+        status,
+        role: Some(role),
         leader,
         phase: format!("{:?}", zab.phase).to_lowercase(),
         standing: format!("{:?}", zab.standing).to_lowercase(),

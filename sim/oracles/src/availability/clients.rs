@@ -57,6 +57,46 @@ pub(super) struct ClientRecord {
     request: Option<(u64, Micros)>,
 }
 
+/// How many round trips a session's timeout must last, for the client to be owed its session.
+const ROUND_TRIPS_MIN: Micros = 3;
+/// The same for a session from before the round trips became long. A server can lengthen a timeout
+/// only when it opens the session, so this one has no such allowance.
+const EARLY_ROUND_TRIPS_MIN: Micros = 10;
+
+impl ClientRecord {
+    fn update(&mut self, now: Micros, state: &ClientState, round_trip: Micros) {
+        if state.has_global_session {
+            self.global_session = state.session;
+        }
+        if !state.is_connected || !state.incidents.is_empty() {
+            self.disconnected_at = now;
+        }
+        // The session may have begun between the last check and the fault.
+        if std::mem::replace(&mut self.round_trip, round_trip) == 0 {
+            self.early_session = state.session;
+        }
+    }
+
+    /// Why the client is owed nothing now, if that is so.
+    fn excuse(&self, now: Micros, state: &ClientState) -> Option<&'static str> {
+        let round_trips = match self.early_session == state.session {
+            true => EARLY_ROUND_TRIPS_MIN,
+            false => ROUND_TRIPS_MIN,
+        };
+        if state.timeout < round_trips * self.round_trip {
+            return Some("because the timeout is too short for the round trip");
+        }
+        let is_stalled = (self.stalled_until).is_some_and(|until| now <= until + state.timeout);
+        // Seeds also freeze such a client, but shrinking may remove that fault.
+        (is_stalled && !state.is_frozen).then_some("because the client reads no replies")
+    }
+
+    fn forget_waits(&mut self, now: Micros) {
+        (self.kept_session, self.request) = (None, None);
+        (self.awake_at, self.admitted_at) = (now, now);
+    }
+}
+
 impl Availability {
     /// Call [`Availability::check_servers`] first. `data_bytes` is the size of the largest tree.
     pub fn check_client(
@@ -74,76 +114,67 @@ impl Availability {
             rule.violated(seen).client(client).server(state.server)
         };
         let (record, round_trip) = (&mut self.clients[client], self.slowness.round_trip());
-        if state.has_global_session {
-            record.global_session = state.session;
-        }
-        let is_global = record.global_session == state.session;
         let connected_after = record.disconnected_at;
-        if !state.is_connected || !state.incidents.is_empty() {
-            record.disconnected_at = now;
-        }
-        // The session may have begun between the last check and the fault.
-        if std::mem::replace(&mut record.round_trip, round_trip) == 0 {
-            record.early_session = state.session;
-        }
-        // A server can lengthen a timeout only when it opens the session.
-        let is_early = record.early_session == state.session;
-        let is_stalled = record
-            .stalled_until
-            .is_some_and(|until| now <= until + state.timeout);
-        let excuse = if state.timeout < round_trip * if is_early { 10 } else { 3 } {
-            Some("because the timeout is too short for the round trip")
-        } else {
-            // Seeds also freeze such a client, but shrinking may remove that fault.
-            (is_stalled && !state.is_frozen).then_some("because the client reads no replies")
-        };
-        if let Some(excuse) = excuse {
+        record.update(now, state, round_trip);
+        if let Some(excuse) = record.excuse(now, state) {
             Rule::LiveClientKept.excused(excuse);
-            *record = ClientRecord {
-                kept_session: None,
-                awake_at: now,
-                admitted_at: now,
-                request: None,
-                ..*record
-            };
+            record.forget_waits(now);
             return Ok(());
         }
-        // A lease's confirmation waits behind the record that is being sent (`docs/guarantees.md`).
-        let is_blocked = self.throttles.iter().any(|&(until, rate)| {
-            now <= until + state.timeout && state.timeout < 3 * self.slowness.record_time(rate)
-        });
-        if is_blocked {
-            record.kept_session = None;
+        if self.is_link_blocked(now, state) {
+            self.clients[client].kept_session = None;
         }
-        // A server cannot answer a ping that waits in the socket behind writes (`docs/guarantees.md`).
-        let is_ping_unread =
-            record.uploads_bursts && state.timeout < 3 * self.slowness.write_time();
         for &(time, server, incident) in &state.incidents {
-            let server = (&self.servers[server], settings.timing(server));
-            if incident == Incident::RefusedForMemory {
-                check_refusal(settings, &self.servers, time, data_bytes).map_err(blame)?;
-            } else if server.0.down_at >= Some(connected_after) {
+            let checked = if incident == Incident::RefusedForMemory {
+                check_refusal(settings, &self.servers, time, data_bytes)
+            } else if self.servers[server].down_at >= Some(connected_after) {
                 Rule::LiveClientKept.excused("because the connection is older than its server");
-            } else if is_blocked {
-                Rule::LiveClientKept
-                    .excused("because one record blocks a link for a third of the timeout");
-            } else if is_ping_unread && incident == Incident::ReadTimeout {
-                Rule::LiveClientKept
-                    .excused("because its ping is behind writes that take a third of its timeout");
-            } else if server.0.owes_at(time) {
-                let what = match incident == Incident::ClosedByServer {
-                    true => "was disconnected",
-                    false => "got no answer to its pings",
-                };
-                return Err(blame((Rule::LiveClientKept, what.to_owned())));
-            } else if incident == Incident::ClosedByServer {
-                let lease = is_global.then_some(state.timeout * 2 / 3);
-                self.check_early_close(time, server, lease).map_err(blame)?;
-            }
+                Ok(())
+            } else {
+                self.check_disconnection(now, settings, client, state, (time, server, incident))
+            };
+            checked.map_err(blame)?;
         }
         self.check_waits(now, settings, client, state)
             .and_then(|()| self.check_release(now, settings, client, state))
             .map_err(blame)
+    }
+
+    /// A lease's confirmation waits behind the record that is being sent (`docs/guarantees.md`).
+    fn is_link_blocked(&self, now: Micros, state: &ClientState) -> bool {
+        self.throttles.iter().any(|&(until, rate)| {
+            now <= until + state.timeout && state.timeout < 3 * self.slowness.record_time(rate)
+        })
+    }
+
+    fn check_disconnection(
+        &self,
+        now: Micros,
+        settings: &Settings,
+        client: usize,
+        state: &ClientState,
+        (time, server, incident): (Micros, usize, Incident),
+    ) -> Checked {
+        let (record, rule) = (&self.clients[client], Rule::LiveClientKept);
+        let (server, timing) = (&self.servers[server], settings.timing(server));
+        // A server cannot answer a ping that waits in the socket behind writes (`docs/guarantees.md`).
+        let is_ping_unread =
+            record.uploads_bursts && state.timeout < 3 * self.slowness.write_time();
+        if self.is_link_blocked(now, state) {
+            rule.excused("because one record blocks a link for a third of the timeout");
+        } else if is_ping_unread && incident == Incident::ReadTimeout {
+            rule.excused("because its ping is behind writes that take a third of its timeout");
+        } else if server.owes_at(time) {
+            let what = match incident == Incident::ClosedByServer {
+                true => "was disconnected",
+                false => "got no answer to its pings",
+            };
+            return Err((rule, what.to_owned()));
+        } else if incident == Incident::ClosedByServer {
+            let lease = (record.global_session == state.session).then_some(state.timeout * 2 / 3);
+            return self.check_early_close(time, (server, timing), lease);
+        }
+        Ok(())
     }
 
     fn check_early_close(

@@ -2,7 +2,7 @@
 //! §8.4, `zab/timers.md` §18). The *backlog* is the records that a learner has not acknowledged;
 //! the *window* is the recent log kept in memory.
 
-use super::link::Stage;
+use super::link::{Queued, Stage};
 use super::{Link, Links};
 use crate::quorum_model::{QuorumModel, bit};
 use crate::rule::Rule;
@@ -74,7 +74,7 @@ impl Links {
         let server = self.server;
         let is_at = |link: &Link, stage| {
             link.stage == stage
-                && link.is_learner
+                && link.is_learner()
                 && link.is_open()
                 && !quorums.had_vote(server, link.peer)
         };
@@ -82,12 +82,14 @@ impl Links {
         let is_full = transfers.count() >= self.limits.observer_snapshots;
         let newest = newest.filter(|zxid| *zxid >= zab.window_start);
         for link in &mut self.links {
-            link.is_queued = is_at(link, Stage::AwaitsPlan) && (link.is_queued || is_full);
-            let has_turn = link.is_queued && !is_full && newest.is_some_and(|it| it.0 > link.sent);
-            link.turn_since = has_turn.then(|| link.turn_since.unwrap_or(self.now));
+            let is_queued = is_at(link, Stage::AwaitsPlan) && (link.queued.is_some() || is_full);
+            let has_turn = !is_full && newest.is_some_and(|it| it.0 > link.sent);
+            let since = link.queued.and_then(|it| it.turn_since).unwrap_or(self.now);
+            let turn_since = has_turn.then_some(since);
+            link.queued = is_queued.then_some(Queued { turn_since });
         }
         for link in self.links.iter().filter(|_| self.step.is_complete) {
-            let Some(since) = link.turn_since else {
+            let Some(since) = link.queued.and_then(|it| it.turn_since) else {
                 continue;
             };
             let waited = self.now - since;

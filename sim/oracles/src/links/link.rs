@@ -14,6 +14,24 @@ pub(super) enum ClosedBy {
     Peer,
 }
 
+/// How this server came by the link.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Opening {
+    /// The peer has dialled, and so is the learner.
+    Accepted,
+    /// This server has dialled, and has yet to say why, or only checks an address.
+    #[default]
+    Dialled,
+    DialledToLearn,
+}
+
+/// An observer that waits for a slot for its transfer.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Queued {
+    /// Since when it could have been offered a snapshot.
+    pub(super) turn_since: Option<Micros>,
+}
+
 /// The learner's progress.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Stage {
@@ -37,10 +55,7 @@ pub(super) enum Stage {
 pub(super) struct Link {
     pub(super) conn: ConnNumber,
     pub(super) peer: usize,
-    /// Whether the peer is the learner.
-    pub(super) is_learner: bool,
-    /// Whether this server has dialled the link in order to learn, and not to check an address.
-    pub(super) is_for_learning: bool,
+    pub(super) opening: Opening,
     pub(super) closed_by: Option<ClosedBy>,
     reader: Reader,
     /// Why the first illegal message among the last bytes is so, if the link shows that.
@@ -56,10 +71,8 @@ pub(super) struct Link {
     pub(super) stage_since: Micros,
     /// When the learner last reported its position or asked for a chunk.
     pub(super) progress_at: Micros,
-    /// Whether it has asked for a plan while all slots for transfers were taken.
-    pub(super) is_queued: bool,
-    /// Since when it could have been offered a snapshot.
-    pub(super) turn_since: Option<Micros>,
+    /// Set if it has asked for a plan while all slots for transfers were taken.
+    pub(super) queued: Option<Queued>,
     /// The voter state in the learner's latest FOLLOWERINFO.
     standing: Option<VoterState>,
     /// The epoch that it had promised by then.
@@ -115,7 +128,10 @@ impl Link {
         Link {
             conn: link.conn,
             peer,
-            is_learner: link.side == Side::Accepter,
+            opening: match link.side {
+                Side::Accepter => Opening::Accepted,
+                Side::Dialler => Opening::Dialled,
+            },
             read_at: now,
             message_at: now,
             resumed_at: now,
@@ -126,6 +142,11 @@ impl Link {
 
     pub(super) fn name(&self) -> String {
         server_name(self.peer)
+    }
+
+    /// Whether the peer is the learner.
+    pub(super) fn is_learner(&self) -> bool {
+        self.opening == Opening::Accepted
     }
 
     pub(super) fn is_open(&self) -> bool {

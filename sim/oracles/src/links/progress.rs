@@ -19,7 +19,7 @@ impl Links {
     ) -> Result<(), Violation> {
         let open_links = self.links.iter().filter(|link| link.is_open());
         for link in open_links.filter(|link| link.stage > Stage::Discovery) {
-            if !link.is_learner {
+            if !link.is_learner() {
                 self.check_replies(link, zab)?;
             } else if zab.phase == Phase::Broadcast {
                 if link.stage == Stage::Serving {

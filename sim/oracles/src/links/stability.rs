@@ -29,7 +29,7 @@ impl Links {
             link.closed_by == Some(ClosedBy::Server) && link.stage > Stage::Discovery
         };
         for link in self.links.iter().filter(is_dropped) {
-            let has_cause = if link.is_learner {
+            let has_cause = if link.is_learner() {
                 !still_serves || self.may_drop_learner(link, zab, ledger)
             } else {
                 self.may_leave_leader(link, zab)

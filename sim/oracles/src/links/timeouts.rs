@@ -1,7 +1,7 @@
 //! Checks that no server waits for a peer, a quorum or its own disk for longer than
 //! `zab/timers.md` §10 allows.
 
-use super::link::Stage;
+use super::link::{Opening, Stage};
 use super::{Link, Links};
 use crate::quorum_model::QuorumModel;
 use crate::rule::Rule;
@@ -32,7 +32,7 @@ impl Links {
     ) -> Result<(), Violation> {
         let open_links = self.links.iter().filter(|link| link.is_open());
         for link in open_links.filter(|link| link.has_epoch) {
-            if !link.is_learner {
+            if !link.is_learner() {
                 self.check_silent_leader(link)?;
             } else if zab.phase == Phase::Broadcast {
                 self.check_silent_learner(link)?;
@@ -89,7 +89,7 @@ impl Links {
                 let links = self
                     .links
                     .iter()
-                    .filter(|it| it.is_for_learning && it.is_open());
+                    .filter(|it| it.opening == Opening::DialledToLearn && it.is_open());
                 let (since, limit) = match links.max_by_key(|it| it.has_epoch) {
                     Some(link) if link.has_epoch => return Ok(()),
                     Some(link) => (link.stage_since.max(self.role_since), timeout(3)),

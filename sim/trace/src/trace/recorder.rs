@@ -4,7 +4,7 @@
 mod partitions;
 
 use super::{EventId, Header, Kind, Lane, LaneId, LaneKind, Trace, TraceEvent};
-use crate::trace::state::{ServerState, State};
+use crate::trace::state::{ServerState, State, Status};
 use crate::trace::streams::Streams;
 use sim_environment::{ConnNumber, Micros, Node, Port, Side, SimDisk};
 use sim_model::image::Image;
@@ -322,14 +322,15 @@ impl Recorder {
     }
 
     fn record_transitions(&mut self, lane: LaneId, before: &ServerState, now: &ServerState) {
-        let was_paused = before.is_up && before.is_paused;
-        match (was_paused, now.is_paused) {
-            (false, true) => drop(self.push(lane, Kind::Pause, "is paused".to_owned())),
-            (true, false) if now.is_up => drop(self.push(lane, Kind::Resume, "resumes".to_owned())),
+        match (before.status, now.status) {
+            (_, Status::Down) => return,
+            (Status::Down | Status::Up, Status::Paused) => {
+                self.push(lane, Kind::Pause, "is paused".to_owned());
+            }
+            (Status::Paused, Status::Up) => {
+                self.push(lane, Kind::Resume, "resumes".to_owned());
+            }
             _ => {}
-        }
-        if !now.is_up {
-            return;
         }
         if before.logged != now.logged {
             let words = describe_move("logged", before.logged, now.logged);

@@ -11,12 +11,11 @@ pub enum State {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerState {
-    pub is_up: bool,
-    pub is_paused: bool,
+    pub status: Status,
     /// How often the server has started.
-    pub process: u64,
-    /// The server's role in one word, empty while the server is down.
-    pub role: String,
+    pub starts: u64,
+    /// `None` while the server is down.
+    pub role: Option<ServerRole>,
     /// The id of the server's leader.
     pub leader: Option<u64>,
     pub phase: String,
@@ -48,6 +47,23 @@ pub struct ServerState {
     pub inputs: usize,
     /// Disk operations that wait or are in progress.
     pub disk_operations: usize,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Status {
+    #[default]
+    Down,
+    Paused,
+    Up,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ServerRole {
+    Looking,
+    PreparingToLead,
+    Leading,
+    Joining,
+    Following,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -99,17 +115,24 @@ impl State {
 impl ServerState {
     /// Whether the server runs, in a word.
     pub(crate) fn status(&self) -> &'static str {
-        match (self.is_up, self.is_paused) {
-            (false, _) => "down",
-            (true, true) => "paused",
-            (true, false) => "up",
+        match self.status {
+            Status::Down => "down",
+            Status::Paused => "paused",
+            Status::Up => "up",
         }
     }
 
     pub(crate) fn role_text(&self) -> String {
+        let role = self.role.map_or_default(|role| match role {
+            ServerRole::Looking => "looking",
+            ServerRole::PreparingToLead => "preparing to lead",
+            ServerRole::Leading => "leading",
+            ServerRole::Joining => "joining",
+            ServerRole::Following => "following",
+        });
         match self.leader {
-            Some(leader) => format!("{} s{leader}", self.role),
-            None => self.role.clone(),
+            Some(leader) => format!("{role} s{leader}"),
+            None => role.to_owned(),
         }
     }
 
@@ -119,7 +142,7 @@ impl ServerState {
         });
         vec![
             ("status", self.status().to_owned()),
-            ("start", self.process.to_string()),
+            ("start", self.starts.to_string()),
             ("role", self.role_text()),
             ("phase", self.phase.clone()),
             ("standing", self.standing.clone()),
@@ -142,12 +165,16 @@ impl ServerState {
     }
 
     fn line(&self) -> String {
-        if !self.is_up {
+        if self.status == Status::Down {
             return format!("down, on disk {}", zxid_name(self.on_disk));
         }
         format!(
             "{}{} e{}/{} log {} disk {} commit {} applied {} queues {}/{}",
-            if self.is_paused { "paused, " } else { "" },
+            if self.status == Status::Paused {
+                "paused, "
+            } else {
+                ""
+            },
             self.role_text(),
             self.accepted,
             self.current,
@@ -195,8 +222,8 @@ mod tests {
     fn a_difference_has_the_old_and_the_new_value() {
         let before = State::Server(Box::default());
         let mut now = ServerState {
-            is_up: true,
-            role: "following".to_owned(),
+            status: Status::Up,
+            role: Some(ServerRole::Following),
             leader: Some(2),
             ..ServerState::default()
         };

@@ -1,7 +1,10 @@
 //! Draws a ladder: a sequence diagram for terminals, with a column per server and a line per change
 //! of state.
 
-use crate::trace::{EventId, Kind, LaneId, LaneKind, ServerState, State, Trace, TraceEvent, clock};
+use crate::trace::{
+    EventId, Kind, LaneId, LaneKind, ServerRole, ServerState, State, Status, Trace, TraceEvent,
+    clock,
+};
 use crate::view::wrap::{truncate, wrap};
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -127,13 +130,13 @@ enum Glyph {
 
 impl Glyph {
     fn of(state: &ServerState) -> Self {
-        match (state.is_up, state.is_paused, state.role.as_str()) {
-            (false, _, _) => Glyph::Down,
-            (true, true, _) => Glyph::Paused,
-            (true, false, "leading") => Glyph::Leading,
-            (true, false, "following") => Glyph::Following,
-            (true, false, "looking") => Glyph::Looking,
-            (true, false, _) => Glyph::Joining,
+        match (state.status, state.role) {
+            (Status::Down, _) => Glyph::Down,
+            (Status::Paused, _) => Glyph::Paused,
+            (Status::Up, Some(ServerRole::Leading)) => Glyph::Leading,
+            (Status::Up, Some(ServerRole::Following)) => Glyph::Following,
+            (Status::Up, Some(ServerRole::Looking)) => Glyph::Looking,
+            (Status::Up, _) => Glyph::Joining,
         }
     }
 

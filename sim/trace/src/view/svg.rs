@@ -1,7 +1,9 @@
 //! A drawing of a short stretch of a run: a lane per server and client from top to bottom, one
 //! row per event, arrows for messages, bands for crashes, pauses and partitions.
 
-use crate::trace::{Band, EventId, Kind, LaneId, LaneKind, State, Trace, TraceEvent, clock};
+use crate::trace::{
+    Band, EventId, Kind, LaneId, LaneKind, ServerRole, State, Trace, TraceEvent, clock,
+};
 use crate::view::wrap::wrap;
 use html_escape::encode_double_quoted_attribute as escaped;
 use std::collections::{BTreeMap, BTreeSet};
@@ -149,8 +151,7 @@ impl<'c> Diagram<'c> {
             let x = self.x(*lane).expect("it is shown");
             add_text(svg, (x, top - 18), "name", &[self.trace.name(*lane)]);
             if let Some((_, State::Server(state))) = self.trace.state_at(*lane, last)
-                && state.is_up
-                && state.role == "leading"
+                && state.role == Some(ServerRole::Leading)
             {
                 add_text(svg, (x, top - 6), "band", &["leader"]);
             }

@@ -108,6 +108,18 @@ impl VirtualNode {
     }
 }
 
+/// What a list has for each child, besides its name.
+#[derive(Clone, Copy)]
+struct Extras {
+    stats: bool,
+    data: bool,
+}
+
+const NAMES_ONLY: Extras = Extras {
+    stats: false,
+    data: false,
+};
+
 impl<'t> Reads<'_, 't> {
     /// The virtual znode at `path`. Keeper's extensions are hidden during a migration, because
     /// Apache's leader would reject their writes.
@@ -128,19 +140,19 @@ impl<'t> Reads<'_, 't> {
                 watch,
                 filter,
             } => {
-                let details = self.list_with_own_budget(path, *filter, false, false)?;
+                let details = self.list_with_own_budget(path, *filter, NAMES_ONLY)?;
                 self.watch_children(path, *watch);
                 reply::names_stat(out, xid, self.applied, details.names, &details.stat);
             }
-            KeeperRead::ListWithStatsAndData {
-                path,
+            &KeeperRead::ListWithStatsAndData {
+                ref path,
                 watch,
                 filter,
                 stats,
                 data,
             } => {
-                let details = self.list_with_own_budget(path, *filter, *stats, *data)?;
-                self.watch_children(path, *watch);
+                let details = self.list_with_own_budget(path, filter, Extras { stats, data })?;
+                self.watch_children(path, watch);
                 reply::details(out, xid, self.applied, &details);
             }
             KeeperRead::ListRecursive { .. } => unreachable!("`list_descendants` handles this"),
@@ -164,11 +176,10 @@ impl<'t> Reads<'_, 't> {
         &mut self,
         path: &RawPath<'_>,
         filter: ListFilter,
-        with_stats: bool,
-        with_data: bool,
+        extras: Extras,
     ) -> Result<ChildrenDetails<'t>, ErrorCode> {
-        let mut budget = Budget::of_list(with_stats || with_data);
-        let details = self.list(path, filter, with_stats, with_data, &mut budget);
+        let mut budget = Budget::of_list(extras.stats || extras.data);
+        let details = self.list(path, filter, extras, &mut budget);
         self.visited_nodes += budget.visited();
         self.exceeded_limit = budget.exceeded();
         details
@@ -182,20 +193,20 @@ impl<'t> Reads<'_, 't> {
     ) -> Result<OpResult<'t>, ErrorCode> {
         match read {
             KeeperRead::List { path, filter, .. } => {
-                let details = self.list(path, *filter, false, false, budget)?;
+                let details = self.list(path, *filter, NAMES_ONLY, budget)?;
                 Ok(OpResult::GetChildren2 {
                     children: details.names,
                     stat: details.stat,
                 })
             }
-            KeeperRead::ListWithStatsAndData {
-                path,
+            &KeeperRead::ListWithStatsAndData {
+                ref path,
                 filter,
                 stats,
                 data,
                 ..
             } => {
-                let details = self.list(path, *filter, *stats, *data, budget)?;
+                let details = self.list(path, filter, Extras { stats, data }, budget)?;
                 let result = KeeperResult::ListWithStatsAndData(details);
                 Ok(OpResult::Keeper(result))
             }
@@ -229,14 +240,13 @@ impl<'t> Reads<'_, 't> {
         &self,
         path: &RawPath<'_>,
         filter: ListFilter,
-        with_stats: bool,
-        with_data: bool,
+        extras: Extras,
         budget: &mut Budget,
     ) -> Result<ChildrenDetails<'t>, ErrorCode> {
         let path = required(path)?;
         let (children, stat) = self.tree.children_in_full(path, self.identities)?;
         let mut reader = self.tree.reader(self.identities);
-        let has_details = with_stats || with_data || filter != ListFilter::All;
+        let has_details = extras.stats || extras.data || filter != ListFilter::All;
         let mut details: ChildrenDetails<'t> = ChildrenDetails {
             names: Vec::new(),
             stat,
@@ -258,11 +268,11 @@ impl<'t> Reads<'_, 't> {
             }
             budget.add_bytes(child.name().len() + 4)?;
             details.names.push(Cow::Borrowed(child.name()));
-            if with_stats {
+            if extras.stats {
                 budget.add_bytes(STAT_BYTES)?;
                 details.stats.push(child.stat());
             }
-            if with_data {
+            if extras.data {
                 budget.add_bytes(child.data().map_or(0, |data| data.len()) + 4)?;
                 let data = child.data().map(|data| Cow::Borrowed(&**data));
                 details.data.push(data);

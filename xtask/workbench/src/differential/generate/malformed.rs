@@ -34,6 +34,37 @@ const WORDS: [&str; 8] = [
     "ruok", "isro", "ruok\n", "RUOK", "abcd", "lead", "stop", "gtmk",
 ];
 
+#[derive(Clone, Copy)]
+enum Defect {
+    Truncated,
+    TrailingBytes,
+    Oversized,
+    WrongFieldLength,
+    NoFields,
+    UnknownOpcode,
+    WrongFrameLength,
+    EmptyAuth,
+}
+
+/// Drawn with equal chances.
+const DEFECTS: [Defect; 12] = {
+    use Defect::*;
+    [
+        Truncated,
+        Truncated,
+        Truncated,
+        Truncated,
+        Truncated,
+        TrailingBytes,
+        Oversized,
+        WrongFieldLength,
+        NoFields,
+        UnknownOpcode,
+        WrongFrameLength,
+        EmptyAuth,
+    ]
+};
+
 impl Generator {
     /// Sends a truncated or oversized record, a wrong field or frame length, or an unknown opcode.
     pub(super) fn bad_frame(&mut self, conn: usize) {
@@ -49,8 +80,8 @@ impl Generator {
         if sets_watches {
             request.cut = 1;
         }
-        match self.below(12) {
-            0..5 => {
+        match self.pick(&DEFECTS) {
+            Defect::Truncated => {
                 request.cut = 1 + self.index(12); // Bytes to drop from the end.
                 // Truncating these requests closes the connection: they lose their header or their
                 // credentials.
@@ -63,9 +94,10 @@ impl Generator {
             }
             // These changes could make a `setWatches` valid again, without the probes that
             // `send_and_await` adds.
-            5..=7 if sets_watches => {}
-            5 => request.fields.push(Field::Raw(vec![1, 2, 3])),
-            6 => {
+            Defect::TrailingBytes | Defect::Oversized | Defect::WrongFieldLength
+                if sets_watches => {}
+            Defect::TrailingBytes => request.fields.push(Field::Raw(vec![1, 2, 3])),
+            Defect::Oversized => {
                 let length = FRAME_BYTES_MAX + 1 - self.index(3);
                 request.fields.push(Field::Pad(length));
                 if length > FRAME_BYTES_MAX {
@@ -73,23 +105,24 @@ impl Generator {
                 }
             }
             // The bytes after the inserted length could decode as a null ACL: see `acl`.
-            7 if self.needs_valid_writes() && request.op == opcodes::MULTI => {}
-            7 => {
+            Defect::WrongFieldLength
+                if self.needs_valid_writes() && request.op == opcodes::MULTI => {}
+            Defect::WrongFieldLength => {
                 let at = self.index(request.fields.len() + 1);
                 let length = self.pick(&[-2, i32::MIN, 2_000_000, i32::MAX]);
                 request.fields.insert(at, Field::Int(length));
             }
-            8 => request.fields.clear(),
-            9 => {
+            Defect::NoFields => request.fields.clear(),
+            Defect::UnknownOpcode => {
                 request.op = self.pick(&UNKNOWN_OPCODES);
                 self.conns[conn].open = false;
             }
-            10 => {
+            Defect::WrongFrameLength => {
                 request = Request::new(opcodes::PING, Vec::new());
                 request.length = Some(self.pick(&[-1, i32::MIN, i32::MAX, 1_048_576, 7, 3, 0]));
                 self.conns[conn].open = false;
             }
-            _ => {
+            Defect::EmptyAuth => {
                 request = Request::new(opcodes::AUTH, Vec::new());
                 self.conns[conn].open = false;
             }

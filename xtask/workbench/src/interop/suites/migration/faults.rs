@@ -11,14 +11,36 @@ use std::fmt;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Fault {
-    is_old: bool,
+    side: Side,
     server: usize,
     kind: Kind,
-    /// The step of `checks.py`: `lead` while clients move to the new servers, or `finish` during
-    /// the cutover.
-    step: &'static str,
+    step: Step,
     after_ms: u32,
     lasts_ms: u32,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Side {
+    Old,
+    New,
+}
+
+/// A step of `checks.py`.
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    /// Clients move to the new servers.
+    Lead,
+    /// The cutover.
+    Finish,
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Step::Lead => "lead",
+            Step::Finish => "finish",
+        })
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -33,9 +55,13 @@ impl Fault {
     pub(super) fn from_seed(seed: u64) -> Fault {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut below = |bound: u32| rng.next_u32() % bound;
-        let step = if below(3) == 0 { "lead" } else { "finish" };
+        let step = if below(3) == 0 {
+            Step::Lead
+        } else {
+            Step::Finish
+        };
         Fault {
-            is_old: below(2) == 0,
+            side: if below(2) == 0 { Side::Old } else { Side::New },
             server: usize::try_from(below(3)).expect("it is small"),
             kind: [Kind::Kill, Kind::Pause, Kind::Partition]
                 [usize::try_from(below(3)).expect("small")],
@@ -55,7 +81,7 @@ impl Fault {
 
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let side = if self.is_old { "old" } else { "new" };
+        let side = if self.side == Side::Old { "old" } else { "new" };
         let what = match self.kind {
             Kind::Kill => "killed",
             Kind::Pause => "paused",
@@ -94,7 +120,7 @@ impl Ensembles {
         match fault.kind {
             Kind::Kill => self.target(fault).kill(fault.server)?,
             Kind::Pause => self.target(fault).signal(fault.server, "STOP")?,
-            Kind::Partition if fault.is_old => self.set_flow(fault.server, Flow::Held),
+            Kind::Partition if fault.side == Side::Old => self.set_flow(fault.server, Flow::Held),
             Kind::Partition => self.new_network.isolate(fault.server),
         }
         Ok(())
@@ -107,16 +133,16 @@ impl Ensembles {
         match fault.kind {
             Kind::Kill => self.target(fault).spawn(fault.server)?,
             Kind::Pause => self.target(fault).signal(fault.server, "CONT")?,
-            Kind::Partition if fault.is_old => self.set_flow(fault.server, Flow::Open),
+            Kind::Partition if fault.side == Side::Old => self.set_flow(fault.server, Flow::Open),
             Kind::Partition => self.new_network.block(&[]),
         }
         Ok(())
     }
 
     fn target(&mut self, fault: Fault) -> &mut Ensemble {
-        match fault.is_old {
-            true => &mut self.old,
-            false => &mut self.new,
+        match fault.side {
+            Side::Old => &mut self.old,
+            Side::New => &mut self.new,
         }
     }
 
