@@ -195,9 +195,13 @@ fn simulate(seeds: &str) -> Result<bool> {
 /// failure produces no counts.
 fn cargo_test(selection: &Selection) -> Result<(Counts, bool)> {
     let mut command = selection.command();
-    if selection.packages.is_empty() && selection.targets.is_empty() {
-        // Cargo then builds all binaries before it runs the first test.
-        command.env("VIVARIUM_IS_BUILT", "1");
+    // A test of `workbench` runs the server, which cargo builds only for the server's own tests.
+    let has_workbench = selection.packages.iter().any(|name| name == "workbench");
+    if has_workbench || selection.packages.is_empty() && !selection.targets.is_empty() {
+        xtask::run(shared_build(
+            cargo().args(["build", "--bin", "vivarium"]),
+            &[],
+        ))?;
     }
     let (is_built, passed) = (AtomicBool::new(false), AtomicU64::new(0));
     let state = || match is_built.load(Relaxed) {

@@ -363,22 +363,15 @@ fn play_one(path: &Path, record: bool) -> Result<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::process::cargo;
     use compare::compare;
     use transcript::Line;
 
-    /// The server that `cargo xtask test` has built with the tests, or a new one.
+    /// The server that was built with the tests.
     fn server() -> PathBuf {
-        if std::env::var_os("VIVARIUM_IS_BUILT").is_some() {
-            let this_test = std::env::current_exe().unwrap();
-            let server = this_test.parent().unwrap().with_file_name("vivarium");
-            if server.exists() {
-                return server;
-            }
-        }
-        let mut build = cargo();
-        build.args(["build", "--quiet", "--bin", "vivarium"]);
-        xtask::executable(xtask::shared_build(&mut build, &[])).expect("the server is built")
+        let this_test = std::env::current_exe().unwrap();
+        let mut paths = this_test.ancestors().map(|it| it.join("vivarium"));
+        (paths.find(|path| path.is_file()))
+            .expect("run `cargo xtask test`, which builds the server")
     }
 
     #[test]
