@@ -3,6 +3,7 @@
 use sim::trace::{LaneKind, Trace};
 use sim::view::{Ladder, Paint, drawing, ladder, page};
 use sim::{Scenario, Tracing};
+use std::assert_matches;
 
 /// A short run of three servers, with two writes.
 pub(crate) fn trace() -> Box<Trace> {
@@ -146,10 +147,7 @@ mod violations {
         let lines = Vec::from_iter(svg.lines());
         let labelled = lines.windows(2).filter(|it| it[1].contains(">leader<"));
         let labelled = Vec::from_iter(labelled.map(|it| it[0]));
-        assert!(
-            matches!(labelled[..], [name] if name.contains(">s2<")),
-            "{labelled:?}"
-        );
+        assert_matches!(labelled[..], [name] if name.contains(">s2<"));
     }
 
     #[test]

@@ -4,6 +4,7 @@
 use crate::helpers::counter;
 use client_core::{ClientRequest, Create, CreateMode, CreateReply, Response};
 use sim::{Crash, Fault, IoFault, LieKind, Report, Stage, StageOptions};
+use std::assert_matches;
 use zk_types::{Acl, Perms};
 
 const NODE: &str = "/acknowledged";
@@ -45,10 +46,7 @@ fn finish(mut stage: Stage) -> Report {
         watch: None,
     };
     let answer = (0..20).find_map(|_| stage.ask(1, exists.clone()).ok());
-    assert!(
-        matches!(answer, Some(Response::Exists(Some(_)))),
-        "{answer:?}"
-    );
+    assert_matches!(answer, Some(Response::Exists(Some(_))));
     stage.finish()
 }
 

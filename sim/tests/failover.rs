@@ -3,6 +3,7 @@
 
 use crate::one_bad_server::create;
 use sim::{Fault, Machine, Partition, Stage, StageOptions};
+use std::assert_matches;
 
 const MS: u64 = 1_000;
 const TIMEOUT: u64 = 400 * MS;
@@ -143,7 +144,7 @@ fn the_clients_of_a_server_whose_disk_hangs_wait_at_most_once() {
             }
             stage.pass_ms(100);
         }
-        assert!(matches!(waits[..], [] | [0..1_000_000]), "{waits:?}");
+        assert_matches!(waits[..], [] | [0..1_000_000]);
         assert_ne!(stage.server_of(client), Some(server));
         // The disk ends far behind what its server has applied.
         stage.cut_power(server);

@@ -3,6 +3,7 @@
 
 use client_core::{ClientError, ClientRequest, Create, CreateMode, CreateReply, Response};
 use sim::{Locality, ReadOnly, Stage, StageOptions};
+use std::assert_matches;
 use zk_types::{Acl, ErrorCode, Perms};
 
 fn create(path: &str, mode: CreateMode) -> ClientRequest {
@@ -285,7 +286,7 @@ fn a_minority_is_read_only_until_the_quorum_returns() {
     }
     stage.pass_ms(8_000);
     let response = retry(&mut stage, 0, &exists("/a"));
-    assert!(matches!(response, Response::Exists(Some(_))));
+    assert_matches!(response, Response::Exists(Some(_)));
     let refused = stage.ask(0, create("/b", CreateMode::Persistent));
     let code = ErrorCode::NotReadOnly;
     assert_eq!(refused.unwrap_err(), ClientError::Server(code));

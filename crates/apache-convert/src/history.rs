@@ -245,6 +245,7 @@ impl Loader {
 mod tests {
     use super::*;
     use apache_files::{OPEN_ACCESS, SnapshotWriter};
+    use std::assert_matches;
     use std::fs;
     use vivarium_log::Level;
     use zk_types::{Acl, StoredStat};
@@ -263,7 +264,7 @@ mod tests {
             read(&files, accepts_fuzzy, Log::new(Level::Error)).map(|it| it.tree.last_zxid())
         };
         let refused = last_zxid("snapshot.5", false);
-        assert!(matches!(refused, Err(MoveError::FuzzySnapshot { .. })));
+        assert_matches!(refused, Err(MoveError::FuzzySnapshot { .. }));
         assert_eq!(last_zxid("snapshot.5", true).unwrap(), Zxid(7));
         assert_eq!(last_zxid("snapshot.7", false).unwrap(), Zxid(7));
     }

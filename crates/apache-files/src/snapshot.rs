@@ -368,7 +368,7 @@ impl<'a> Input<'a> {
         let sum = i64::from(self.checksum.checksum());
         self.read(|reader| {
             let is_valid = reader.long("checksum")? == sum && read_text(reader, "end")? == END;
-            is_valid.then_some(()).ok_or(Fault::Checksum)
+            is_valid.ok_or(Fault::Checksum)
         })
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::{Fault, Input, Kind, Observer, Output, Packet, Settings};
 use apache_files::{SnapshotWriter, write_transaction};
+use core::assert_matches;
 use core::time::Duration;
 use std::vec::Vec;
 use zk_types::{
@@ -48,10 +49,10 @@ impl Harness {
             sent: Vec::new(),
         };
         harness.handle(Input::Timeout);
-        assert!(matches!(harness.outputs[..], [Output::Dial { server: 0 }]));
+        assert_matches!(harness.outputs[..], [Output::Dial { server: 0 }]);
         harness.handle(Input::Disconnected);
         harness.handle(Input::Timeout);
-        assert!(matches!(harness.outputs[..], [Output::Dial { server: 1 }]));
+        assert_matches!(harness.outputs[..], [Output::Dial { server: 1 }]);
         harness.handle(Input::Connected);
         harness
     }
@@ -140,9 +141,7 @@ fn a_snapshot_sync_outputs_a_state_and_then_transactions() {
     assert!(state.tree.stat("/a").is_some() && state.sessions.contains(SessionId(7)));
     assert_eq!(harness.sent.len(), 2, "both are acknowledged");
     harness.receive(&[(Kind::Inform, at(3), &delete("/a", 3))]);
-    assert!(
-        matches!(&harness.outputs[..], [Output::Transaction(third)] if third.header.zxid == at(3))
-    );
+    assert_matches!(&harness.outputs[..], [Output::Transaction(third)] if third.header.zxid == at(3));
 }
 
 #[test]
@@ -210,7 +209,7 @@ fn a_trunc_makes_the_observer_request_the_full_state() {
     let mut harness = Harness::connected();
     harness.serve();
     harness.handle(Input::Disconnected);
-    assert!(matches!(&harness.outputs[..], [Output::Lost(None)]));
+    assert_matches!(&harness.outputs[..], [Output::Lost(None)]);
     harness.now += Duration::from_secs(1);
     harness.handle(Input::Timeout);
     harness.handle(Input::Connected);

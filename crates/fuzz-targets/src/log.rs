@@ -134,9 +134,7 @@ fn recovered_state(recovered: &Recovered) -> (&[Record], Option<&SnapshotMeta>, 
     (&recovered.records, base, recovered.promise)
 }
 
-fn recover(
-    disk: &mut MemoryDisk,
-) -> Result<(Wal, Recovered), RecoveryError<std::convert::Infallible>> {
+fn recover(disk: &mut MemoryDisk) -> Result<(Wal, Recovered), RecoveryError<!>> {
     Wal::recover(config(), disk, 0x5eed, &mut Unread)
 }
 

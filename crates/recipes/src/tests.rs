@@ -19,6 +19,7 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use client_core::{ClientError, ClientRequest, MultiOp, PartError, PartResponse, Response};
+use core::assert_matches;
 use zk_types::{Acl, ErrorCode, SessionId, Stat, WallTime, Zxid};
 
 const STAT: Stat = Stat {
@@ -106,11 +107,11 @@ fn after_a_lost_answer_a_contender_looks_for_its_nodes() {
     let mut contender = contender();
     answer(&mut contender, Err(ClientError::ConnectionLoss));
     let sync = answer(&mut contender, Ok(Response::Done));
-    assert!(matches!(sync, ClientRequest::Sync { .. }), "{sync:?}");
+    assert_matches!(sync, ClientRequest::Sync { .. });
     let own = ["_c_me-lock-0000000001", "_c_me__lock__0000000002"];
     answer(&mut contender, children(&own));
     let read = answer(&mut contender, data(b""));
-    assert!(matches!(read, ClientRequest::GetData { .. }), "{read:?}");
+    assert_matches!(read, ClientRequest::GetData { .. });
     let held = Standing::Held {
         fence: Zxid(7),
         is_revoked: false,
@@ -142,7 +143,7 @@ fn a_missing_directory_is_made_from_the_first_parent_that_exists() {
     });
     assert_eq!(paths, ["/a/b/c", "/a/b", "/a", "/a/b", "/a/b/c"]);
     let (_, request) = next_request(&mut contender);
-    assert!(matches!(request, ClientRequest::Multi(_)));
+    assert_matches!(request, ClientRequest::Multi(_));
 }
 
 #[test]
@@ -160,7 +161,7 @@ fn a_missing_chroot_node_is_created_too() {
     });
     assert_eq!(paths, ["/lock", "/", "/lock"]);
     let (_, request) = next_request(&mut contender);
-    assert!(matches!(request, ClientRequest::Multi(_)));
+    assert_matches!(request, ClientRequest::Multi(_));
 }
 
 #[test]
@@ -185,14 +186,11 @@ fn a_contender_that_fails_leaves_no_node_in_the_queue() {
     answer(&mut contender, created(SUFFIXES));
     let refusal = ClientError::Server(ErrorCode::NoAuth);
     let list = answer(&mut contender, Err(refusal));
-    assert!(
-        matches!(list, ClientRequest::GetChildren { .. }),
-        "{list:?}"
-    );
+    assert_matches!(list, ClientRequest::GetChildren { .. });
     assert_eq!(contender.standing(), Standing::Failed(refusal));
     let deleted = Ok(Response::Multi(vec![Ok(PartResponse::Done); 2]));
     let deletion = answer(&mut contender, deleted);
-    assert!(matches!(deletion, ClientRequest::Multi(_)), "{deletion:?}");
+    assert_matches!(deletion, ClientRequest::Multi(_));
     assert!(contender.is_over());
 }
 
@@ -214,7 +212,7 @@ fn a_contender_that_may_not_read_its_predecessor_watches_the_directory() {
     contender.handle(Input::WatchEnded { ask });
     answer(&mut contender, children(&own));
     answer(&mut contender, data(b""));
-    assert!(matches!(contender.standing(), Standing::Held { .. }));
+    assert_matches!(contender.standing(), Standing::Held { .. });
 }
 
 #[test]
@@ -223,10 +221,7 @@ fn a_contender_that_may_not_delete_its_nodes_stops_retrying() {
     answer(&mut contender, created(SUFFIXES));
     contender.release();
     let (_, list) = next_request(&mut contender);
-    assert!(
-        matches!(list, ClientRequest::GetChildren { .. }),
-        "{list:?}"
-    );
+    assert_matches!(list, ClientRequest::GetChildren { .. });
     let refused = PartError::Failed(ErrorCode::NoAuth);
     answer(&mut contender, Ok(Response::Multi(vec![Err(refused)])));
     assert!(contender.is_over());
@@ -243,10 +238,10 @@ fn a_release_is_retried_after_too_many_requests() {
         Err(ClientError::TooManyRequests { limit: 1 }),
     );
     let sync = answer(&mut contender, Ok(Response::Done));
-    assert!(matches!(sync, ClientRequest::Sync { .. }), "{sync:?}");
+    assert_matches!(sync, ClientRequest::Sync { .. });
     answer(&mut contender, children(&["_c_me-lock-0000000001"]));
     let (_, request) = next_request(&mut contender);
-    assert!(matches!(request, ClientRequest::Multi(_)));
+    assert_matches!(request, ClientRequest::Multi(_));
 }
 
 fn member() -> Presence {
@@ -266,10 +261,7 @@ fn a_node_keeps_its_data_when_new_data_are_refused() {
     answer(&mut member, exists());
     let refusal = ClientError::Server(ErrorCode::QuotaExceeded);
     let update = answer(&mut member, Err(refusal));
-    assert!(
-        matches!(update, ClientRequest::SetData { .. }),
-        "{update:?}"
-    );
+    assert_matches!(update, ClientRequest::SetData { .. });
     answer(&mut member, exists());
     assert_eq!(member.seat(), Seat::Present);
     assert!(member.poll_output().is_none() && !member.is_up_to_date());
@@ -322,10 +314,7 @@ fn a_member_that_fails_leaves_no_node_in_the_group() {
     answer(&mut member, Err(refusal));
     assert_eq!(member.seat(), Seat::Failed(refusal));
     let deletion = answer(&mut member, Ok(Response::Done));
-    assert!(
-        matches!(deletion, ClientRequest::Delete { .. }),
-        "{deletion:?}"
-    );
+    assert_matches!(deletion, ClientRequest::Delete { .. });
     assert!(member.is_over());
     assert_eq!(member.seat(), Seat::Failed(refusal));
 }
@@ -396,10 +385,7 @@ fn an_unreadable_claim_belongs_to_another_consumer() {
     answer(&mut consumer, Err(ClientError::Server(ErrorCode::NoAuth)));
     assert_eq!(consumer.delivery(), Delivery::Waiting);
     let list = next_request(&mut consumer).1;
-    assert!(
-        matches!(list, ClientRequest::GetChildren { .. }),
-        "{list:?}"
-    );
+    assert_matches!(list, ClientRequest::GetChildren { .. });
 }
 
 /// A consumer that has taken an item.

@@ -10,6 +10,7 @@ use crate::{Ending, Recorded, Recorder, ReplayError, Replayed, replay};
 use disk::MemoryDisk;
 use replica::io::{Input, Output};
 use replica::{Config, ConnId, Facts, FourLetterWords, Settings};
+use std::assert_matches;
 use std::collections::VecDeque;
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr};
@@ -180,7 +181,7 @@ fn a_torn_final_frame_is_tolerated() {
         assert_eq!(replayed.difference, None, "{length}");
     }
     fs::write(run.join(part_name(1)), &bytes[..whole - 1]).unwrap();
-    assert!(matches!(replay(&run), Err(ReplayError::NoBeginning)));
+    assert_matches!(replay(&run), Err(ReplayError::NoBeginning));
 }
 
 #[test]

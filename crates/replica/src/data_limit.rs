@@ -221,6 +221,7 @@ impl DataLimit {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use core::assert_matches;
 
     const ME: ServerId = ServerId(1);
 
@@ -264,10 +265,10 @@ mod tests {
         };
         let refused = MemoryPressure::WritesRefused { server: ME };
         assert_eq!(report(0, 799, 0), []);
-        assert!(matches!(
+        assert_matches!(
             report(0, 800, 0)[..],
             [MemoryPressure::High { used: 800, .. }]
-        ));
+        );
         assert_eq!(report(1, 700, 1), [refused]);
         assert_eq!(report(60, 700, 3), []);
         assert_eq!(

@@ -39,12 +39,6 @@ impl Clock {
         WallTime(i64::try_from(since_1970.as_millis()).unwrap_or(i64::MAX))
     }
 
-    /// The same moment as a `std` instant; `None` if that would overflow.
-    pub fn to_std(&self, instant: Instant) -> Option<std::time::Instant> {
-        self.origin
-            .checked_add(Duration::from_micros(instant.as_micros()))
-    }
-
     /// The time until `instant`; zero if it has passed.
     pub fn until(&self, instant: Instant) -> Duration {
         instant.since(self.now())

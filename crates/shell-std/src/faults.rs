@@ -3,7 +3,6 @@
 
 use crate::inbox::Event;
 use crate::server::Server;
-use std::convert::Infallible;
 use std::io;
 use std::sync::mpsc::{self, Sender};
 
@@ -11,7 +10,7 @@ use std::sync::mpsc::{self, Sender};
 #[derive(Debug)]
 #[must_use = "the server resumes when this is dropped"]
 pub struct Pause {
-    _resume_on_drop: Sender<Infallible>,
+    _resume_on_drop: Sender<!>,
 }
 
 impl Server {

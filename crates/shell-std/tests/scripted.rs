@@ -9,6 +9,7 @@ use shell_core::{
     Connection, FileJob, Inspector, Io, Listener, Mailbox, ServerLoop, ServerSettings, SocketId,
 };
 use sim::{Options, Profile, Tracing};
+use std::assert_matches;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
@@ -241,7 +242,7 @@ fn batches(run: &Path) -> Vec<Batch> {
             return;
         };
         if first {
-            assert!(matches!(input, Input::BatchEnd), "{input:?}");
+            assert_matches!(input, Input::BatchEnd);
             first = false;
             return;
         }

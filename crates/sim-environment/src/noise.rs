@@ -175,9 +175,7 @@ impl Noise {
     /// What was recorded since [`Noise::taped`].
     pub fn tape(&self) -> Tape {
         let tape = self.tape.as_ref().map(|tape| tape.lock());
-        tape.map_or_else(Vec::new, |tape| {
-            tape.expect("the lock is not poisoned").clone()
-        })
+        tape.map_or_default(|tape| tape.expect("the lock is not poisoned").clone())
     }
 
     /// 64 bits; `None` for the benign outcome.

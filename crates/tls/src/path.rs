@@ -219,7 +219,7 @@ impl SignatureVerificationAlgorithm for OriginalSignature {
         if let Err(why) = verifies {
             self.unsupported.get_or_init(|| why);
         }
-        (verifies == Ok(true)).then_some(()).ok_or(InvalidSignature)
+        (verifies == Ok(true)).ok_or(InvalidSignature)
     }
 
     fn public_key_alg_id(&self) -> AlgorithmIdentifier {

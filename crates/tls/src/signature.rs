@@ -80,7 +80,7 @@ impl<'a> PublicKey<'a> {
     /// The modulus and the exponent.
     fn rsa_numbers(&self) -> Result<(&'a [u8], &'a [u8]), &'static str> {
         let mut numbers = DerReader::of(self.bytes)?.inner()?;
-        let unsigned = |number: &'a [u8]| number.strip_prefix(&[0]).unwrap_or(number);
+        let unsigned = |number: &'a [u8]| number.trim_prefix(&[0]);
         Ok((
             unsigned(numbers.expect(INTEGER)?),
             unsigned(numbers.expect(INTEGER)?),

@@ -17,6 +17,7 @@ use rustls::version::{TLS12, TLS13};
 use rustls::{
     ClientConfig, ClientConnection, HandshakeKind, RootCertStore, ServerConfig, ServerConnection,
 };
+use std::assert_matches;
 use std::error::Error;
 use std::fs;
 use std::net::IpAddr;
@@ -353,7 +354,7 @@ fn a_reload_keeps_a_valid_certificate_and_still_takes_a_new_revocation_list() {
     let mut stores = Stores::new(options.clone());
     pki.write("server.pem", pki.issue(dated(6, 2200, 2300)).store());
     let outcome = stores.changed(|_| server.reload());
-    assert!(matches!(outcome, Some(Err(TlsError::NotYetValid { .. }))));
+    assert_matches!(outcome, Some(Err(TlsError::NotYetValid { .. })));
     assert!(stores.changed(|_| Ok(())).is_some(), "it is tried again");
     assert!(connect(&client, &server).is_ok());
     assert_eq!(options.expiry.get(), year_2100);

@@ -72,6 +72,7 @@ const PORT_DEFAULT: u16 = 2181;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn servers(text: &str) -> Vec<String> {
         Addresses::parse(text).unwrap().servers
@@ -107,9 +108,6 @@ mod tests {
             Addresses::parse("a:99999"),
             Err(AddressError::Port("a:99999".into()))
         );
-        assert!(matches!(
-            Addresses::parse("a/x/"),
-            Err(AddressError::Chroot(_))
-        ));
+        assert_matches!(Addresses::parse("a/x/"), Err(AddressError::Chroot(_)));
     }
 }

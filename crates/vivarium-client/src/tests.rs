@@ -7,6 +7,7 @@ use crate::recipes::KeptNode;
 use crate::*;
 use futures::StreamExt;
 use server::{FakeServer, Reaction};
+use std::assert_matches;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use zk_proto::{ChildrenPage, OpCode, Request, WatcherEvent, reply};
@@ -199,7 +200,7 @@ async fn open_fails_without_a_reachable_server() {
         ..ConnectSettings::default()
     };
     let error = Client::open(&absent, options).await.unwrap_err();
-    assert!(matches!(error, OpenError::Unserved(_)), "{error}");
+    assert_matches!(error, OpenError::Unserved(_), "{error}");
     let error = Client::open("", ConnectSettings::default())
         .await
         .unwrap_err();
@@ -221,7 +222,7 @@ async fn open_reports_a_reason_for_each_server() {
     assert_eq!(reason(&absent).await, Reason::Refused);
     // No resolver is asked for a label that is too long.
     let nameless = format!("{}:2181", "x".repeat(64));
-    assert!(matches!(reason(&nameless).await, Reason::NoSuchName(_)));
+    assert_matches!(reason(&nameless).await, Reason::NoSuchName(_));
     for (answer, expected) in [
         (
             "This ZooKeeper instance is not currently serving requests\n",

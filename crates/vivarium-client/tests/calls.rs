@@ -3,6 +3,7 @@
 use crate::{builder, connect};
 use auth::{Password, SaslRules};
 use futures::StreamExt;
+use std::assert_matches;
 use vivarium_client::recipes::{Barrier, KeptNode, Lock};
 use vivarium_client::{
     Acl, Auth, BlockingClient, Client, ConnectSettings, ConnectionState, CreateMode, End,
@@ -40,7 +41,7 @@ async fn a_node_without_data_has_null_data() {
     for (path, expected) in [("/null", None), ("/empty", Some(Vec::new()))] {
         let read = vec![MultiReadOp::GetData { path: path.into() }];
         let parts = client.multi_read(read).await.unwrap();
-        assert!(matches!(&parts[0], Ok(PartResponse::Data { data, .. }) if *data == expected));
+        assert_matches!(&parts[0], Ok(PartResponse::Data { data, .. }) if *data == expected);
     }
 }
 

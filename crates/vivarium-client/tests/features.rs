@@ -3,6 +3,7 @@
 
 use crate::{builder, connect, connect_with_short_timeout, server_for_short_sessions};
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
+use std::assert_matches;
 use std::cell::OnceCell;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Once};
@@ -29,7 +30,7 @@ async fn values_are_stored_as_json_and_other_data_is_refused() {
     let version = Some(read.stat.version);
     client.set_value("/ports", "none", version).await.unwrap();
     let refused = client.get_value::<Vec<u16>>("/ports").await.unwrap_err();
-    assert!(matches!(refused, ValueError::Json { .. }), "{refused}");
+    assert_matches!(refused, ValueError::Json { .. }, "{refused}");
     assert!(refused.to_string().contains("/ports"), "{refused}");
 }
 
@@ -85,11 +86,11 @@ async fn odd_instances_are_read_and_unreadable_ones_hide_nothing() {
     let all: Vec<_> = all.iter().map(summary).collect();
     assert_eq!(all, [(Some(8082), None, true), (None, None, false)]);
     let texts = services.instances_but::<String>("s", &[]).await.unwrap();
-    assert!(matches!(&texts[..], [it] if it.id == "a" && it.service_type == "DYNAMIC"));
+    assert_matches!(&texts[..], [it] if it.id == "a" && it.service_type == "DYNAMIC");
     let wrong_type = services.instances::<bool>("s").await;
-    assert!(matches!(wrong_type, Err(ValueError::Json { .. })));
+    assert_matches!(wrong_type, Err(ValueError::Json { .. }));
     let wrong_type = services.instances_but::<bool>("s", &[]).await;
-    assert!(matches!(wrong_type, Err(ValueError::Json { .. })));
+    assert_matches!(wrong_type, Err(ValueError::Json { .. }));
 }
 
 #[tokio::test]

@@ -1,6 +1,7 @@
 //! Requests that can never succeed.
 
 use crate::builder;
+use std::assert_matches;
 use vivarium_client::recipes::{CachedTree, KeptNode, Queue, Transaction};
 use vivarium_client::{Acl, Client, ClientError, ConnectSettings, CreateMode, MultiError};
 
@@ -17,7 +18,7 @@ async fn recipes_give_up_on_what_the_server_or_the_client_finds_too_large() {
     let (large, mode, acl) = (vec![0; 30_000], CreateMode::Persistent, Acl::open());
 
     let transaction = Transaction::new(&client, "/").create("/a", &large, mode, &acl);
-    assert!(matches!(transaction.commit().await, Err(MultiError::Whole(it)) if is_too_long(&it)));
+    assert_matches!(transaction.commit().await, Err(MultiError::Whole(it)) if is_too_long(&it));
     let put = Queue::new(&client, "/q").put(&large).await;
     assert!(put.unwrap_err().is_outcome_unknown());
 

@@ -1,6 +1,7 @@
 //! Starting and stopping an ensemble, and cleaning up after it.
 
 use crate::builder;
+use std::assert_matches;
 use std::net::TcpStream;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
@@ -52,8 +53,9 @@ async fn a_data_dir_keeps_the_data_and_rejects_another_ensemble_size() {
     }
     let other = builder(5).data_dir(home.path()).start().await;
     let other = other.unwrap_err();
-    assert!(
-        matches!(other, EnsembleError::OtherSize { servers: 3, .. }),
+    assert_matches!(
+        other,
+        EnsembleError::OtherSize { servers: 3, .. },
         "{other}"
     );
 }

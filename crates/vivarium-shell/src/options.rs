@@ -199,7 +199,7 @@ impl SessionOptions {
             return Ok(None);
         };
         let file = file.trim_start_matches('=');
-        let file = file.strip_prefix("file:").unwrap_or(file);
+        let file = file.trim_prefix("file:");
         let section = property("zookeeper.sasl.clientconfig").unwrap_or("Client");
         let text = decode(&read(file)?);
         // `JVMFLAGS` is shared with the server, whose JAAS file need not have a section for

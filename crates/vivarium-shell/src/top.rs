@@ -120,7 +120,7 @@ fn show_load(client: &BlockingClient, once: bool, as_json: bool) -> Result<(), S
                 Some(crate::printable::printable_json(&json))
             }
             Ok(Some((top, shortage))) => {
-                let warning = shortage.map_or_else(String::new, |it| memory_warning(&it) + "\n\n");
+                let warning = shortage.map_or_default(|it| memory_warning(&it) + "\n\n");
                 let size = terminal_size::terminal_size().filter(|_| is_live);
                 let size = size.map(|(width, height)| {
                     let width = usize::from(width.0).max(1);

@@ -2,6 +2,7 @@
 
 use futures::future::{join, join_all};
 use futures::{FutureExt, StreamExt};
+use std::assert_matches;
 use std::cell::Cell;
 use std::time::Duration;
 use vivarium_client::recipes::{
@@ -223,8 +224,8 @@ fn a_timeout_of_zero_takes_only_what_is_free() {
         let take = || join(lock.acquire_within(zero), pool.acquire_within(zero));
         for _ in 0..2 {
             let held = take().await;
-            assert!(matches!(held, (Ok(_), Ok(_))));
-            assert!(matches!(take().await, (Err(a), Err(b)) if a.is_timeout() && b.is_timeout()));
+            assert_matches!(held, (Ok(_), Ok(_)));
+            assert_matches!(take().await, (Err(a), Err(b)) if a.is_timeout() && b.is_timeout());
             sleep(SECOND).await;
         }
     });
@@ -268,7 +269,7 @@ fn every_recipe_works_at_the_root_of_a_chroot() {
         let group = Group::new(&below("/g"), "/");
         let _members = (group.join("m", b"1").await, group.join("m", b"2").await);
         assert!(group.join("m/n", b"").await.is_err());
-        assert!(matches!(&group.members().await.unwrap()[..], [it] if it.data == b"2"));
+        assert_matches!(&group.members().await.unwrap()[..], [it] if it.data == b"2");
         let services = Discovery::new(&below("/h"), "/");
         let _registration = services.register(&Instance::new("s", "host", 1)).await;
         assert!(
@@ -385,9 +386,7 @@ fn a_transaction_cannot_delete_the_directory_of_its_marker() {
             .delete("/m", None)
             .commit()
             .await;
-        assert!(
-            matches!(result, Err(MultiError::Part { code, .. }) if code == ErrorCode::NotEmpty)
-        );
+        assert_matches!(result, Err(MultiError::Part { code, .. }) if code == ErrorCode::NotEmpty);
     });
 }
 

@@ -3,6 +3,7 @@
 use crate::consistency::jobs::{random, unique};
 use futures::future::join_all;
 use proptest::test_runner::Config;
+use std::assert_matches;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -101,7 +102,7 @@ fn a_cache_that_cannot_read_a_change_gives_no_old_data() {
         let mut cache = CachedTree::node(&small, "/a").await.unwrap();
         writer.set_data("/a", &[0; 15_000], None).await.unwrap();
         let refusal = cache.changed().await.unwrap_err();
-        assert!(matches!(refusal.cause, ClientError::TooLong { .. }));
+        assert_matches!(refusal.cause, ClientError::TooLong { .. });
         assert_eq!(cache.get("/a"), Err(refusal));
     });
 }

@@ -166,6 +166,7 @@ impl Command {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn parsed(line: &str) -> Result<CommandLine, clap::Error> {
         parse(
@@ -244,7 +245,7 @@ mod tests {
         let options = session("members --user u remove 1 --password-file f");
         assert_eq!(options.user.as_deref(), Some("u"));
         assert_eq!(options.password_file, Some("f".into()));
-        assert!(matches!(parsed("dev --tls").unwrap().command, Command::Dev(dev) if dev.tls));
+        assert_matches!(parsed("dev --tls").unwrap().command, Command::Dev(dev) if dev.tls);
     }
 
     #[test]

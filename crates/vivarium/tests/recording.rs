@@ -3,6 +3,7 @@
 use crate::support::deadline::wait_until;
 use crate::support::{Process, TestDir, free_ports, shell_ok};
 use recording::{Ending, ReadError, ReplayError, Replayed, replay, runs};
+use std::assert_matches;
 use std::fs;
 use std::path::{Path, PathBuf};
 use vivarium_client::{Acl, Auth, Client, ConnectSettings, CreateMode, Perms};
@@ -63,8 +64,9 @@ async fn a_flipped_byte_in_a_recording_is_found_wherever_it_is() {
         bytes[place] ^= 1;
         fs::write(&part, bytes).unwrap();
         let refused = replay(&run).unwrap_err();
-        assert!(
-            matches!(refused, ReplayError::Read(ReadError::Damaged { .. })),
+        assert_matches!(
+            refused,
+            ReplayError::Read(ReadError::Damaged { .. }),
             "byte {place}: {refused}"
         );
     }

@@ -361,6 +361,7 @@ fn refuse_apache_data(version_2: &Path) -> Result<(), DirectoryError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn a_deleted_lock_is_taken_again_unless_another_server_was_faster() {
@@ -372,7 +373,7 @@ mod tests {
         fs::remove_file(first.log().join(LOCK)).unwrap();
         assert_eq!(first.lock_again().unwrap(), Place::Unlocked);
         assert_eq!(first.lock_again().unwrap(), Place::Intact);
-        assert!(matches!(open(), Err(DirectoryError::InUse(_))));
+        assert_matches!(open(), Err(DirectoryError::InUse(_)));
 
         fs::remove_dir_all(first.log()).unwrap();
         let _second = open().unwrap();
@@ -386,9 +387,9 @@ mod tests {
         let first = open().unwrap();
         for _ in 0..2 {
             fs::remove_file(first.log().join(LOCK)).unwrap();
-            assert!(matches!(open(), Err(DirectoryError::InUse(_))));
+            assert_matches!(open(), Err(DirectoryError::InUse(_)));
             let reader = DataDirectories::open_read_only(root.path(), root.path());
-            assert!(matches!(reader, Err(DirectoryError::InUse(_))));
+            assert_matches!(reader, Err(DirectoryError::InUse(_)));
             first.lock_again().unwrap();
         }
     }
@@ -403,7 +404,7 @@ mod tests {
         assert!(old.try_lock_shared().is_err());
         drop(first);
         old.try_lock().unwrap();
-        assert!(matches!(open(), Err(DirectoryError::InUse(_))));
+        assert_matches!(open(), Err(DirectoryError::InUse(_)));
         drop(old);
 
         // It starts after the lock file was deleted, and may have changed any file.
@@ -419,7 +420,7 @@ mod tests {
         let open = || DataDirectories::open(root.path(), root.path(), WhenMissing::Create);
         let first = open().unwrap();
         let refused = open().unwrap_err();
-        assert!(matches!(refused, DirectoryError::InUse(_)), "{refused}");
+        assert_matches!(refused, DirectoryError::InUse(_), "{refused}");
         drop(first);
         drop(open().unwrap());
     }
@@ -499,7 +500,7 @@ mod tests {
     fn a_directory_that_cannot_be_examined_is_not_called_missing() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let refused = DataDirectories::open(file.path(), file.path(), WhenMissing::Refuse);
-        assert!(matches!(refused, Err(DirectoryError::Unusable { .. })));
+        assert_matches!(refused, Err(DirectoryError::Unusable { .. }));
     }
 
     #[test]
@@ -509,7 +510,7 @@ mod tests {
         fs::create_dir(&version_2).unwrap();
         fs::write(version_2.join("snapshot.0"), b"ZKSN").unwrap();
         let refused = DataDirectories::open(root.path(), root.path(), WhenMissing::Create);
-        assert!(matches!(refused, Err(DirectoryError::HoldsApacheData(_))));
+        assert_matches!(refused, Err(DirectoryError::HoldsApacheData(_)));
     }
 
     #[test]
@@ -517,12 +518,12 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let missing = root.path().join("not-mounted");
         let refused = DataDirectories::open(&missing, &missing, WhenMissing::Refuse);
-        assert!(matches!(refused, Err(DirectoryError::Missing(_))));
+        assert_matches!(refused, Err(DirectoryError::Missing(_)));
         assert!(!missing.exists());
         // The mount point of an unmounted disk.
         fs::create_dir(&missing).unwrap();
         let refused = DataDirectories::open(&missing, &missing, WhenMissing::Refuse);
-        assert!(matches!(refused, Err(DirectoryError::Missing(_))));
+        assert_matches!(refused, Err(DirectoryError::Missing(_)));
         fs::create_dir(missing.join(DataDirectories::SUBDIRECTORY)).unwrap();
         assert!(DataDirectories::open(&missing, &missing, WhenMissing::Refuse).is_ok());
     }

@@ -187,6 +187,7 @@ impl Worker {
 mod tests {
     use super::*;
     use crate::data_directory::{DataDirectories, WhenMissing};
+    use std::assert_matches;
     use wal::{DiskOp, File, TaskId};
 
     fn log_file(name: &str) -> File {
@@ -239,7 +240,7 @@ mod tests {
         let op = DiskOp::SyncDirectory { directory };
         threads.push(DiskTask { lane, op, id });
         threads.finish();
-        assert!(matches!(reported.recv(), Ok(DiskReport::Failed(_))));
+        assert_matches!(reported.recv(), Ok(DiskReport::Failed(_)));
     }
 
     #[test]
@@ -407,9 +408,7 @@ mod tests {
                 };
                 assert_eq!((free.bytes, free.log_waits), (0, lane == Lane::Log));
                 let full = reported.recv().unwrap();
-                assert!(
-                    matches!(&full, DiskReport::Full(Directory::Log, error) if error.is_lack_of_space())
-                );
+                assert_matches!(&full, DiskReport::Full(Directory::Log, error) if error.is_lack_of_space());
             }
             let old = directory.join("old");
             std::fs::write(&old, b"old").unwrap();

@@ -227,7 +227,7 @@ impl<D: Disk> Check<'_, D> {
     fn require(&self, holds: bool, symptom: &'static str) -> Checked<D> {
         let rule = self.rule;
         let violated = DiskCheckError::Violated { rule, symptom };
-        holds.then_some(()).ok_or(violated)
+        holds.ok_or(violated)
     }
 
     fn succeeded<T>(&self, result: Result<T, D::Error>) -> Checked<D, T> {

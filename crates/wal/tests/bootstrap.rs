@@ -4,6 +4,7 @@ use crate::standalone::interrupted;
 use crate::support::disk::MemDisk;
 use crate::support::harness::{config, recover};
 use crate::support::model::{Sink, body_of};
+use std::assert_matches;
 use wal::{DataIdentity, FoundError, RecoveryError, Wal};
 use zk_types::{Chain, Epoch, EpochSegments, Promise, ServerId, SnapshotMeta, Standing, Zxid};
 
@@ -53,10 +54,7 @@ fn a_server_starts_from_the_snapshot() {
         };
         assert_eq!(recovered.promise, promise);
     }
-    assert!(matches!(
-        bootstrap(&mut disk),
-        Err(FoundError::NotEmpty { .. })
-    ));
+    assert_matches!(bootstrap(&mut disk), Err(FoundError::NotEmpty { .. }));
 }
 
 #[test]

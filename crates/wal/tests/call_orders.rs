@@ -4,6 +4,7 @@ use crate::support::disk::Crash;
 use crate::support::harness::{Harness, recover, snapshot_file};
 use crate::support::model::{State, member, txn};
 use crate::truncation::{queued_log, z};
+use std::assert_matches;
 use wal::{Directory, File, Lane, Misuse, Scrubbed, Settled, Ticket};
 use zk_types::{Epoch, EpochSegments, RecordBody, SnapshotMeta, Zxid};
 
@@ -140,7 +141,7 @@ fn a_base_is_finished_as_a_snapshot_only_once_the_log_holds_it() {
     harness.wal.try_finish_snapshot().unwrap();
     crate::scrub::run(&mut harness.wal, &mut harness.disk);
     let settled = harness.wal.poll_settled();
-    assert!(matches!(settled, Some(Settled::SnapshotTaken { .. })));
+    assert_matches!(settled, Some(Settled::SnapshotTaken { .. }));
 }
 
 #[test]

@@ -104,7 +104,7 @@ fn the_commit_point_goes_with_its_records() {
         let mut body = [b"state".to_vec()].into_iter();
         let Ok(id) = write_snapshot(&meta, &mut body, &mut |part| {
             bytes.extend(part);
-            Ok::<_, std::convert::Infallible>(())
+            Ok::<_, !>(())
         });
         wal.stage_into(id, 0, &bytes, &mut Unread);
         wal.install(Ticket(0), id, &meta);

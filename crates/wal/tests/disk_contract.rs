@@ -2,6 +2,7 @@
 
 use crate::disks::{contents, write};
 use proptest::prelude::*;
+use std::assert_matches;
 use std::collections::BTreeMap;
 use wal::{Directory, Disk, DiskCheckError, DiskOp, File, FreeSpace};
 use wal::{MemoryDisk, MemoryDiskError, check_disk};
@@ -214,7 +215,7 @@ fn the_check_notices_any_one_error_or_wrong_answer() {
         let Some(DiskCheckError::Failed { error, .. }) = error else {
             panic!("{error:?}");
         };
-        assert!(matches!(error, MemoryDiskError::TooLarge(_)));
+        assert_matches!(error, MemoryDiskError::TooLarge(_));
         assert!(!MemoryDisk::is_unreadable(&error));
     }
     let add_a_byte = |disk: &mut MemoryDisk, op: &DiskOp| Ok([disk.run(op)?, vec![1]].concat());

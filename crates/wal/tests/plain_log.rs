@@ -2,6 +2,7 @@
 
 use crate::disks::{contents, write};
 use proptest::prelude::*;
+use std::assert_matches;
 use wal::{BlockingLog, Disk, DiskOp, File, Finding, FreeSpace, LogError, MemoryDisk};
 use wal::{MemoryDiskError, Repair, Replay, ServerId, Unread, Wal, WalConfig};
 
@@ -161,7 +162,7 @@ fn no_entry_is_returned_without_its_snapshot() {
         assert_eq!(contents_of(&replay), Contents::default());
         assert!(replay.findings[0].to_string().contains(&file.name));
         let refused = BlockingLog::open(disk, 7);
-        assert!(matches!(refused, Err(LogError::Corrupt(_))));
+        assert_matches!(refused, Err(LogError::Corrupt(_)));
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::support::disk::{Crash, MemDisk};
 use crate::support::rng::Rng;
+use std::assert_matches;
 use wal::{BlockingLog, Disk, DiskOp, EntryQueue, File, FreeSpace, LogError, Position, Replay};
 
 const MIB: u64 = 1 << 20;
@@ -482,5 +483,5 @@ fn a_log_that_is_only_a_snapshot_is_refused_without_it() {
     let mut disk = log.into_disk().0;
     disk.lose(&disk.snapshots()[0]);
     let refused = BlockingLog::open(Volume(disk, MIB), 7);
-    assert!(matches!(refused, Err(LogError::Corrupt(_))));
+    assert_matches!(refused, Err(LogError::Corrupt(_)));
 }

@@ -7,6 +7,7 @@ use crate::scrub::run;
 use crate::support::disk::{Crash, MemDisk, Stopped};
 use crate::support::harness::{Harness, config, recover, snapshot_name};
 use crate::support::model::{Sink, txn};
+use std::assert_matches;
 use wal::{
     Directory, Disk, DiskOp, File, Finding, Lane, MemoryDisk, RecoveryError, RefoundError, Repair,
     Settled, Ticket, Unread, Wal, WalConfig,
@@ -105,10 +106,10 @@ fn a_standalone_server_replaces_a_lost_promise_and_rejects_a_damaged_log() {
     let mut damaged = harness.disk;
     let log = damaged.files().into_iter().find(is_segment).unwrap();
     flip_bits(&mut damaged, &log, &[4096 / 8]);
-    assert!(matches!(
+    assert_matches!(
         try_recover(&config, &mut damaged),
         Err(RecoveryError::Damaged { .. })
-    ));
+    );
 }
 
 #[test]

@@ -9,7 +9,7 @@ struct Line(Vec<u8>);
 
 fn require(is_valid: bool) -> Result<(), Refused> {
     let reason = "not a line of text".into();
-    is_valid.then_some(()).ok_or(Refused { reason })
+    is_valid.ok_or(Refused { reason })
 }
 
 impl SnapshotSink for Line {

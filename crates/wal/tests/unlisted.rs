@@ -3,6 +3,7 @@
 use crate::disks::{contents, write};
 use crate::offline::{records, recover, server, settle, zxid};
 use crate::plain_log::corrupt;
+use std::assert_matches;
 use wal::*;
 
 fn manifest() -> File {
@@ -97,10 +98,7 @@ pub(crate) fn truncated_records_never_pass_for_the_log() {
         wal.try_truncate(Ticket(0), zxid(to)).unwrap();
         settle(&mut wal, &mut disk);
         let (found, end) = read_without_manifest(&disk);
-        assert!(
-            matches!(end, Some(UnknownEnd::MaybeTruncated { .. })),
-            "{to}"
-        );
+        assert_matches!(end, Some(UnknownEnd::MaybeTruncated { .. }), "{to}");
         assert!(found.len() > to);
 
         // The same record again, which the chain of the next truncated one continues.

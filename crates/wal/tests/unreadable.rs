@@ -3,6 +3,7 @@
 use crate::support::disk::MemDisk;
 use crate::support::harness::{self, Harness};
 use crate::support::model::{Sink, txn};
+use std::assert_matches;
 use wal::{Disk, DiskOp, File, Recovered, RecoveryError, Repair, Wal, WalConfig};
 use zk_types::{Epoch, Standing};
 
@@ -109,7 +110,7 @@ pub(crate) fn a_bad_block_costs_the_vote_if_and_only_if_it_may_cost_a_record() {
             let alone = BadBlock::new(&disk, &file, block).recover(Repair::Nobody);
             if recovered.promise.standing == Standing::Amnesiac {
                 assert!(file.name.starts_with("log."), "{file} has another copy");
-                assert!(matches!(alone, Err(RecoveryError::Damaged { .. })));
+                assert_matches!(alone, Err(RecoveryError::Damaged { .. }));
                 assert!(
                     bad.bad.is_some(),
                     "the error may pass, so the block is left alone"
@@ -130,9 +131,6 @@ fn other_read_errors_stop_recovery() {
     let disk = log();
     let mut bad = BadBlock::new(&disk, disk.snapshots().last().unwrap(), 0);
     bad.error = "EMFILE";
-    assert!(matches!(
-        bad.recover(Repair::Peers),
-        Err(RecoveryError::Disk { .. })
-    ));
+    assert_matches!(bad.recover(Repair::Peers), Err(RecoveryError::Disk { .. }));
     assert_eq!(bad.disk.files(), disk.files());
 }

@@ -261,6 +261,7 @@ impl<W: Copy + Ord> Many<W> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use core::assert_matches;
 
     #[test]
     #[cfg(target_pointer_width = "64")]
@@ -274,19 +275,19 @@ mod tests {
         for watcher in 0..20u64 {
             watchers.add(watcher, Modes::STANDARD_DATA);
             match watcher {
-                0 => assert!(matches!(watchers, Watchers::One(..))),
-                1..8 => assert!(matches!(watchers, Watchers::Few(_))),
-                _ => assert!(matches!(watchers, Watchers::Many(_))),
+                0 => assert_matches!(watchers, Watchers::One(..)),
+                1..8 => assert_matches!(watchers, Watchers::Few(_)),
+                _ => assert_matches!(watchers, Watchers::Many(_)),
             }
         }
         for watcher in 0..17 {
             watchers.remove(watcher, Modes::ALL);
         }
-        assert!(matches!(watchers, Watchers::Many(_)));
+        assert_matches!(watchers, Watchers::Many(_));
         watchers.remove(17, Modes::ALL);
-        assert!(matches!(watchers, Watchers::Few(_)));
+        assert_matches!(watchers, Watchers::Few(_));
         watchers.remove(18, Modes::ALL);
-        assert!(matches!(watchers, Watchers::One(19, Modes::STANDARD_DATA)));
+        assert_matches!(watchers, Watchers::One(19, Modes::STANDARD_DATA));
         watchers.remove(19, Modes::ALL);
         assert!(watchers.is_empty());
     }

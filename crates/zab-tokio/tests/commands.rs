@@ -3,6 +3,7 @@
 use crate::cluster::{Cluster, Command, leader, run, values};
 use futures::FutureExt;
 use futures::future::{join_all, try_join_all};
+use std::assert_matches;
 use std::panic::AssertUnwindSafe;
 use zab_tokio::{Change, Error, RequestError, StopReason};
 
@@ -55,7 +56,7 @@ fn a_node_at_its_byte_limit_makes_callers_wait_in_order() {
         let huge = follower
             .submit(Command::Padded(0, "x".repeat(2 << 20)))
             .await;
-        assert!(matches!(huge, Err(Error::Request(RequestError::TooLarge))));
+        assert_matches!(huge, Err(Error::Request(RequestError::TooLarge)));
     });
 }
 
@@ -99,11 +100,9 @@ fn a_subscriber_sees_the_commands_of_other_nodes_and_learns_when_it_lags() {
         assert_eq!(changes.recv().await.unwrap(), Change::Lagged { missed: 6 });
         for value in 6..10 {
             let change = changes.recv().await.unwrap();
-            assert!(
-                matches!(change, Change::Applied { command, .. } if command == Command::Push(value))
-            );
+            assert_matches!(change, Change::Applied { command, .. } if command == Command::Push(value));
         }
-        assert!(matches!(changes.recv().await, Err(StopReason::ShutDown)));
+        assert_matches!(changes.recv().await, Err(StopReason::ShutDown));
         assert!(nodes[0].changes().recv().await.is_err());
     });
 }
@@ -137,7 +136,7 @@ fn the_feed_is_limited_in_bytes_and_keeps_the_latest_change() {
             let missed = 5 - kept;
             assert_eq!(changes.recv().await.unwrap(), Change::Lagged { missed });
             for _ in 0..kept {
-                assert!(matches!(changes.recv().await, Ok(Change::Applied { .. })));
+                assert_matches!(changes.recv().await, Ok(Change::Applied { .. }));
             }
         }
     });
@@ -192,6 +191,6 @@ fn no_setting_hides_the_changes_from_a_subscriber() {
         let mut changes = node.changes();
         node.submit(Command::Push(1)).await.unwrap();
         let change = changes.recv().await.unwrap();
-        assert!(matches!(change, zab_tokio::Change::Applied { .. }));
+        assert_matches!(change, zab_tokio::Change::Applied { .. });
     });
 }

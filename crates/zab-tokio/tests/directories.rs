@@ -3,6 +3,7 @@
 
 use crate::cluster::{Cluster, Command, List, Node, run, values};
 use serde::{Deserialize, Serialize};
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -169,10 +170,7 @@ fn one_survivor_refounds_a_cluster_that_lost_its_quorum() {
         for lost in ["1", "2"] {
             fs::remove_dir_all(cluster.home.path().join(lost)).unwrap();
         }
-        assert!(matches!(
-            cluster.builder(1).refound(),
-            Err(StartError::Directory(_))
-        ));
+        assert_matches!(cluster.builder(1).refound(), Err(StartError::Directory(_)));
         cluster.builder(0).refound().unwrap();
         for node in &cluster.start_all(|it| it).await {
             assert_eq!(values(node).await, [1]);
@@ -188,14 +186,11 @@ fn a_sole_node_without_its_history_goes_on_if_the_loss_is_accepted() {
         node.submit(Command::Push(7)).await.unwrap();
         node.shutdown().await.unwrap();
         fs::remove_file(cluster.home.path().join("0/vivarium-1/history")).unwrap();
-        assert!(matches!(
+        assert_matches!(
             cluster.builder(0).start::<List>().await,
             Err(StartError::Node(zab_node::StartError::Recovery(_)))
-        ));
-        assert!(matches!(
-            cluster.builder(0).refound(),
-            Err(StartError::Refound(_))
-        ));
+        );
+        assert_matches!(cluster.builder(0).refound(), Err(StartError::Refound(_)));
         cluster.builder(0).refound_with_losses().unwrap();
         assert_eq!(values(&cluster.start(0).await).await, [7]);
     });
@@ -207,7 +202,7 @@ fn a_node_can_refuse_a_missing_directory() {
         let cluster = Cluster::new(1);
         let strict = |node| cluster.builder(node).create_directory(false);
         let spare = strict(1).listen(cluster.address(1)).start::<List>().await;
-        assert!(matches!(spare, Err(StartError::Directory(_))));
+        assert_matches!(spare, Err(StartError::Directory(_)));
         assert!(!cluster.home.path().join("1").exists());
 
         let node = cluster.start(0).await;
@@ -255,6 +250,6 @@ fn a_waiting_node_stops_if_another_nodes_files_appear() {
             fs::rename(other.join(name), own.join(name)).unwrap();
         }
         let reason = node.stopped().await;
-        assert!(matches!(reason, StopReason::Recovery(_)), "{reason}");
+        assert_matches!(reason, StopReason::Recovery(_), "{reason}");
     });
 }

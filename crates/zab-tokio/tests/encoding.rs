@@ -2,6 +2,7 @@
 
 use crate::cluster::{Cluster, run};
 use serde::{Deserialize, Serialize};
+use std::assert_matches;
 use zab_tokio::{Change, Error, RequestError, StateMachine};
 
 #[derive(Default, Serialize, Deserialize)]
@@ -30,7 +31,7 @@ fn a_refusal_gives_the_reason_of_serde() {
         let cluster = Cluster::new(1);
         let node = cluster.builder(0).start::<Sink>().await.unwrap();
         let error = node.submit(Command::Unreadable).await.unwrap_err();
-        assert!(matches!(error, Error::Encoding { .. }));
+        assert_matches!(error, Error::Encoding { .. });
         assert!(
             error.to_string().contains("unknown variant `Unreadable`"),
             "{error}"
@@ -48,10 +49,7 @@ fn a_subscriber_with_a_small_stack_gets_the_deepest_command() {
         let nested =
             |levels| (0..levels).fold(Command::End, |next, _| Command::Link { next: next.into() });
         let refusal = node.submit(nested(2_049)).await;
-        assert!(matches!(
-            refusal,
-            Err(Error::Request(RequestError::TooDeep))
-        ));
+        assert_matches!(refusal, Err(Error::Request(RequestError::TooDeep)));
         node.submit(nested(2_048)).await.unwrap();
         let Ok(Change::Applied { mut command, .. }) = changes.recv().await else {
             panic!("the command is missing");

@@ -1,6 +1,7 @@
 //! A cluster that begins with one voter.
 
 use crate::cluster::{Cluster, Command, List, run, values};
+use std::assert_matches;
 use std::fs;
 use zab_tokio::{StartError, zab_node};
 
@@ -14,8 +15,9 @@ fn a_founder_that_has_lost_its_disk_founds_no_second_cluster() {
         fs::remove_dir_all(cluster.home.path().join("0")).unwrap();
         for _ in 0..2 {
             let error = cluster.builder(0).start::<List>().await.unwrap_err();
-            assert!(
-                matches!(error, StartError::Node(zab_node::StartError::NotFounded)),
+            assert_matches!(
+                error,
+                StartError::Node(zab_node::StartError::NotFounded),
                 "{error}"
             );
         }
@@ -40,7 +42,7 @@ fn founding_fails_on_a_used_directory_and_changes_nothing() {
         let node = cluster.start(0).await;
         node.submit(Command::Push(1)).await.unwrap();
         let found = cluster.builder(0).found();
-        assert!(matches!(found, Err(StartError::DirectoryInUse(_))));
+        assert_matches!(found, Err(StartError::DirectoryInUse(_)));
         node.shutdown().await.unwrap();
         assert!(is_refused());
         assert_eq!(values(&cluster.start(0).await).await, [1]);

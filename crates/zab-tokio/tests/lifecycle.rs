@@ -1,6 +1,7 @@
 //! Starting and stopping.
 
 use crate::cluster::{Cluster, Command, List, Notices, leader, run, values};
+use std::assert_matches;
 use std::time::Duration;
 use zab_tokio::{Error, Notice, StartError, StopReason, zab_node};
 
@@ -22,7 +23,7 @@ fn a_leader_hands_over_without_a_timeout_and_frees_its_directory_and_ports() {
             tokio::join!(biased; nodes[old].submit(Command::Push(1)), nodes[old].shutdown());
         assert_eq!((last.unwrap(), stopped.unwrap()), (1, ()));
         let late = nodes[old].submit(Command::Push(9)).await;
-        assert!(matches!(late, Err(Error::Stopped(StopReason::ShutDown))));
+        assert_matches!(late, Err(Error::Stopped(StopReason::ShutDown)));
         assert_eq!(nodes[old].status().borrow().leader, None);
 
         let survivor = &nodes[(old + 1) % 3];
@@ -50,13 +51,10 @@ fn a_panic_in_apply_fails_waiting_and_later_calls() {
         results.push(nodes[0].read(|_| 0).await);
         for result in results {
             let error = result.unwrap_err();
-            assert!(matches!(error, Error::Stopped(StopReason::Panicked(_))));
+            assert_matches!(error, Error::Stopped(StopReason::Panicked(_)));
             assert!(error.to_string().contains("a bad command"), "{error}");
         }
-        assert!(matches!(
-            nodes[0].shutdown().await,
-            Err(StopReason::Panicked(_))
-        ));
+        assert_matches!(nodes[0].shutdown().await, Err(StopReason::Panicked(_)));
 
         let reason = match cluster.builder(0).start::<List>().await {
             Ok(node) => node.stopped().await.to_string(),
@@ -74,12 +72,9 @@ fn a_command_that_panics_stops_every_node() {
             let nodes = cluster.start_all(|it| it).await;
             let submitter = &nodes[(leader(&nodes[0]).await + offset) % 3];
             let reply = submitter.submit(Command::Panic).await;
-            assert!(matches!(
-                reply,
-                Err(Error::Stopped(StopReason::Panicked(_)))
-            ));
+            assert_matches!(reply, Err(Error::Stopped(StopReason::Panicked(_))));
             for node in &nodes {
-                assert!(matches!(node.stopped().await, StopReason::Panicked(_)));
+                assert_matches!(node.stopped().await, StopReason::Panicked(_));
             }
         }
     });
@@ -105,10 +100,7 @@ fn a_failed_disk_stops_the_node() {
                 break error;
             }
         };
-        assert!(
-            matches!(error, Error::Stopped(StopReason::Disk(_))),
-            "{error}"
-        );
+        assert_matches!(error, Error::Stopped(StopReason::Disk(_)), "{error}");
     });
 }
 
@@ -132,7 +124,7 @@ fn a_shutdown_without_a_leader_ends_waiting_calls() {
             ("shut down", false)
         );
         for result in [submit, read] {
-            assert!(matches!(result, Err(Error::Stopped(StopReason::ShutDown))));
+            assert_matches!(result, Err(Error::Stopped(StopReason::ShutDown)));
         }
     });
 }
@@ -141,10 +133,10 @@ fn a_shutdown_without_a_leader_ends_waiting_calls() {
 fn a_node_stops_with_its_last_handle_or_its_runtime() {
     let cluster = Cluster::new(1);
     let node = run(cluster.start(0));
-    assert!(matches!(run(node.shutdown()), Err(StopReason::RuntimeGone)));
+    assert_matches!(run(node.shutdown()), Err(StopReason::RuntimeGone));
     run(async {
         let mut changes = cluster.start(0).await.changes();
-        assert!(matches!(changes.recv().await, Err(StopReason::ShutDown)));
+        assert_matches!(changes.recv().await, Err(StopReason::ShutDown));
     });
 }
 
@@ -194,26 +186,17 @@ fn a_start_says_what_is_wrong() {
         let cluster = Cluster::new(1);
         let _running = cluster.start(0).await;
         let error = async |builder: zab_tokio::Builder| builder.start::<List>().await.unwrap_err();
-        assert!(matches!(
-            error(cluster.builder(0)).await,
-            StartError::Listen { .. }
-        ));
-        assert!(matches!(
-            error(cluster.builder(1)).await,
-            StartError::NoAddress(_)
-        ));
+        assert_matches!(error(cluster.builder(0)).await, StartError::Listen { .. });
+        assert_matches!(error(cluster.builder(1)).await, StartError::NoAddress(_));
         let elsewhere = |node| cluster.builder(node).listen(cluster.address(1));
-        assert!(matches!(
-            error(elsewhere(0)).await,
-            StartError::DirectoryInUse(_)
-        ));
+        assert_matches!(error(elsewhere(0)).await, StartError::DirectoryInUse(_));
         let invalid = elsewhere(1).settings(|it| it.requests_max = 0);
-        assert!(matches!(
+        assert_matches!(
             error(invalid).await,
             StartError::Node(zab_node::StartError::Settings(
                 "requests_max must be at least 1"
             ))
-        ));
+        );
     });
 }
 
@@ -226,6 +209,6 @@ fn a_panic_in_a_link_is_the_reason_for_the_stop() {
     let cluster = Cluster::new(2);
     let stopped = async { cluster.start(1).await.stopped().await };
     let reason = runtime.unwrap().block_on(stopped);
-    assert!(matches!(reason, StopReason::Panicked(_)), "{reason}");
+    assert_matches!(reason, StopReason::Panicked(_), "{reason}");
     assert!(reason.to_string().contains("timers"), "{reason}");
 }

@@ -1,6 +1,7 @@
 //! Member lists and membership changes.
 
 use crate::cluster::{Cluster, Command, Notices, id, leader, run, values};
+use std::assert_matches;
 use zab_tokio::{Error, Members, Notice, ParseError, RequestError};
 
 #[test]
@@ -29,8 +30,9 @@ fn a_new_node_replaces_the_leader() {
 
         let old = leader(&new).await;
         while let Err(error) = new.remove_member(id(old)).await {
-            assert!(
-                matches!(error, Error::Request(RequestError::OutcomeUnknown)),
+            assert_matches!(
+                error,
+                Error::Request(RequestError::OutcomeUnknown),
                 "{error}"
             );
         }
@@ -41,10 +43,7 @@ fn a_new_node_replaces_the_leader() {
         assert_eq!(new.submit(Command::Push(2)).await.unwrap(), 2);
 
         let clash = new.add_member(id(9), cluster.address(3)).await;
-        assert!(matches!(
-            clash,
-            Err(Error::Request(RequestError::InvalidMembers))
-        ));
+        assert_matches!(clash, Err(Error::Request(RequestError::InvalidMembers)));
     });
 }
 

@@ -1,6 +1,7 @@
 //! The file in which a node keeps its member list.
 
 use crate::cluster::{Cluster, Command, List, Node, Notices, id, run, values};
+use std::assert_matches;
 use std::fs;
 use std::path::PathBuf;
 use zab_tokio::{Builder, Members, Notice, StartError};
@@ -69,7 +70,7 @@ fn a_founder_without_its_disk_takes_the_voters_from_its_file() {
         let cluster = grown(1).await;
         fs::remove_dir_all(cluster.home.path().join("0")).unwrap();
         let found = builder(&cluster, 0).found();
-        assert!(matches!(found, Err(StartError::MembersFileUsed(_))));
+        assert_matches!(found, Err(StartError::MembersFileUsed(_)));
         // The list that both are given names only the founder, and neither has a listen address.
         for node in start(&cluster, 2).await {
             assert_eq!(node.status().borrow().members, first(&cluster, 2));
@@ -144,15 +145,15 @@ fn a_file_that_is_misplaced_or_damaged_fails_the_start() {
         for inside in ["0/members", "link/new/members"] {
             let builder = cluster.builder(0).members_file(home.join(inside));
             let error = error(builder).await;
-            assert!(matches!(error, StartError::MembersFileInDirectory(_)));
+            assert_matches!(error, StartError::MembersFileInDirectory(_));
         }
         let unmounted = error(builder(&cluster, 0).create_directory(false)).await;
-        assert!(matches!(unmounted, StartError::MembersFile { .. }));
+        assert_matches!(unmounted, StartError::MembersFile { .. });
         fs::create_dir(home.join("lists")).unwrap();
         for text in ["", "0=a:1"] {
             fs::write(path(&cluster, 0), text).unwrap();
             let error = error(builder(&cluster, 0)).await;
-            assert!(matches!(error, StartError::MembersFileInvalid { .. }));
+            assert_matches!(error, StartError::MembersFileInvalid { .. });
         }
     });
 }

@@ -2,6 +2,7 @@
 
 use crate::cluster::{Cluster, Command, Node, Notices, leader, run, values};
 use rustix::process::{Resource, getrlimit, setrlimit};
+use std::assert_matches;
 use std::fs::File;
 use std::net::TcpStream;
 use std::time::Duration;
@@ -139,7 +140,7 @@ fn a_start_fails_without_memory_for_its_thread() {
         setrlimit(Resource::As, low).unwrap();
         let result: Result<Node, _> = cluster.builder(0).start().await;
         setrlimit(Resource::As, limit).unwrap();
-        assert!(matches!(result, Err(zab_tokio::StartError::Thread(_))));
+        assert_matches!(result, Err(zab_tokio::StartError::Thread(_)));
         assert_eq!(values(&cluster.start(0).await).await, []);
     });
 }
@@ -199,10 +200,8 @@ fn on_a_full_disk_a_sole_voter_waits_and_others_stop() {
                 Ok(()) = write => panic!("the commands fit"),
             };
             let directory = cluster.home.path().join(node);
-            assert!(
-                matches!(&reason, StopReason::OutOfSpace(it) if *it == directory),
-                "{reason}"
-            );
+            assert_matches!(&reason, StopReason::OutOfSpace(it) if *it == directory,
+                "{reason}");
         });
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::cluster::{Cluster, Command, Node, run, stop_all_but_the_first, values};
 use futures::FutureExt;
+use std::assert_matches;
 use std::fs;
 use std::panic::AssertUnwindSafe;
 use zab_tokio::{Error, StopReason, Zxid};
@@ -33,7 +34,7 @@ fn a_full_node_without_a_leader_shows_its_state_also_after_a_restart() {
 
         nodes[0].shutdown().await.unwrap();
         let stopped = nodes[0].read_stale(|_| ()).await;
-        assert!(matches!(stopped, Err(Error::Stopped(StopReason::ShutDown))));
+        assert_matches!(stopped, Err(Error::Stopped(StopReason::ShutDown)));
         let (replayed, _) = stale_values(&cluster.start(0).await).await;
         assert_eq!(replayed, values);
     });

@@ -75,22 +75,16 @@ impl Tree {
                 let parent = split(&create.path).map(|(parent, _)| or_root(parent));
                 let can_create = parent.is_some_and(|parent| self.find(parent).is_some())
                     && self.find(&create.path).is_none();
-                can_create
-                    .then_some(())
-                    .ok_or_else(|| Misfit::Place(create.path.as_ref().into()))
+                can_create.ok_or_else(|| Misfit::Place(create.path.as_ref().into()))
             }
             Txn::Delete { path } | Txn::DeleteContainer { path } => {
                 let index = self.find(path).filter(|_| split(path).is_some());
                 let can_delete = index.is_some_and(|index| self.nodes[index].children == 0);
-                can_delete
-                    .then_some(())
-                    .ok_or_else(|| Misfit::Change(path.as_ref().into()))
+                can_delete.ok_or_else(|| Misfit::Change(path.as_ref().into()))
             }
             Txn::SetData { path, .. } | Txn::SetAcl { path, .. } => {
                 let exists = self.find(path).is_some();
-                exists
-                    .then_some(())
-                    .ok_or_else(|| Misfit::Change(path.as_ref().into()))
+                exists.ok_or_else(|| Misfit::Change(path.as_ref().into()))
             }
             Txn::Check { .. }
             | Txn::CreateSession { .. }

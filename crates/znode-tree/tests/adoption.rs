@@ -2,6 +2,7 @@
 
 use crate::support::*;
 use proptest::prelude::*;
+use std::assert_matches;
 
 use std::collections::{BTreeSet, VecDeque};
 use zk_types::{
@@ -198,7 +199,7 @@ fn a_log_with_every_transaction_needs_no_snapshot() {
     };
     for txn in [created("/x/y"), changed] {
         let refused = adoption.replay(&header(ME, 3), &txn);
-        assert!(matches!(refused, Err(Misfit::Change(_))), "{txn:?}");
+        assert_matches!(refused, Err(Misfit::Change(_)), "{txn:?}");
     }
     // The second child of a node whose first one was never created.
     let refused = adoption.replay(&header(ME, 3), &created_as(2, "/a/b/d"));
@@ -216,10 +217,7 @@ fn orphans_duplicates_and_invalid_paths_are_rejected() {
         new().add("/a", None, Some(&open), &stat),
         Err(Misfit::NoRoot)
     );
-    assert!(matches!(
-        new().finish(Zxid(1), |_| true),
-        Err(Misfit::NoRoot)
-    ));
+    assert_matches!(new().finish(Zxid(1), |_| true), Err(Misfit::NoRoot));
     let mut adoption = new();
     adoption.add("/", None, Some(&open), &stat).unwrap();
     adoption.add("/a", None, Some(&open), &stat).unwrap();

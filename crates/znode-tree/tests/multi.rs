@@ -1,6 +1,7 @@
 //! Multi requests: `client-protocol.md` §9.
 
 use crate::support::*;
+use std::assert_matches;
 use zk_types::{CreateCall, CreateOp, ErrorCode, KeeperOp, Op, SessionId, Zxid};
 use znode_tree::Refusal;
 
@@ -73,7 +74,7 @@ fn a_failed_multi_leaves_nothing_behind() {
         check("/none", 0),
     ];
     let refused = server.prepare(&me, &multi(ops));
-    assert!(matches!(refused, Err(Refusal::Multi(_))), "{refused:?}");
+    assert_matches!(refused, Err(Refusal::Multi(_)));
     server.prepare(&me, &create("/p/s", SEQUENTIAL)).unwrap();
     server.prepare(&me, &set("/p", "y", 0)).unwrap();
     server.prepare(&me, &Op::CloseSession).unwrap();

@@ -1,6 +1,7 @@
 //! Restoring a backup into a live tree.
 
 use crate::support::*;
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use zk_types::{Acl, ErrorCode, Op, SessionId, TxnHeader, WallTime, Zxid};
@@ -421,10 +422,7 @@ fn a_backup_that_does_not_fit_is_refused_before_the_first_step() {
     let mut server = with_values(&[("/a", 10), ("/other", 7_000)]);
     let allowed = needed - 1;
     let refused = restore_within(&mut server, backup.clone(), allowed);
-    assert!(
-        matches!(refused, Err(Obstacle::Memory { needed: said, .. }) if said == needed),
-        "{refused:?}"
-    );
+    assert_matches!(refused, Err(Obstacle::Memory { needed: said, .. }) if said == needed);
     assert_eq!(
         restore_within(&mut server, backup.clone(), needed),
         Ok(needed)
@@ -438,10 +436,7 @@ fn the_rest_of_the_tree_counts_when_a_subtree_is_restored() {
     let mut server = with_values(&[("/other", 7_000)]);
     let allowed = server.tree.memory_bytes() + 4_000;
     let refused = restore_subtree_within(&mut server, backup, "/a", allowed);
-    assert!(
-        matches!(refused, Err(Obstacle::Memory { .. })),
-        "{refused:?}"
-    );
+    assert_matches!(refused, Err(Obstacle::Memory { .. }));
 }
 
 #[cfg(mutants)]

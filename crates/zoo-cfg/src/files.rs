@@ -15,7 +15,7 @@ pub(super) fn jaas_text(
         return Ok(None);
     };
     let file = file.trim_start_matches('=');
-    let file = file.strip_prefix("file:").unwrap_or(file);
+    let file = file.trim_prefix("file:");
     Ok(Some((file.to_owned(), text(file, read)?)))
 }
 

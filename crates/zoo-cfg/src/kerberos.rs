@@ -87,7 +87,7 @@ pub(super) fn kerberos_module(section: &JaasSection) -> Option<&JaasModule> {
 
 /// Strips the optional `file:` prefix that Java accepts.
 pub(super) fn path(text: &str) -> PathBuf {
-    text.strip_prefix("file:").unwrap_or(text).into()
+    text.trim_prefix("file:").into()
 }
 
 #[cfg(test)]

@@ -171,6 +171,7 @@ fn matches_pattern(known: &str, name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
     use std::collections::BTreeSet;
 
     #[test]
@@ -188,12 +189,9 @@ mod tests {
             class("DigestAuthenticationProvider.superDigest"),
             Class::Works
         );
-        assert!(matches!(
-            class("ssl.context.supplier.class"),
-            Class::Refused(_)
-        ));
-        assert!(matches!(class("ssl.keyStore.location"), Class::Works));
-        assert!(matches!(class("server.12"), Class::Works));
+        assert_matches!(class("ssl.context.supplier.class"), Class::Refused(_));
+        assert_matches!(class("ssl.keyStore.location"), Class::Works);
+        assert_matches!(class("server.12"), Class::Works);
     }
 
     #[test]

@@ -139,7 +139,7 @@ fn logical_lines(text: &str) -> Vec<(Range<usize>, String)> {
 /// Lines as Java ends them: by `\n`, `\r` or both. Empty lines at the end are left out.
 fn natural_lines(bytes: &[u8]) -> Vec<&[u8]> {
     let lines = bytes.split(|byte| *byte == b'\n');
-    let lines = lines.map(|line| line.strip_suffix(b"\r").unwrap_or(line));
+    let lines = lines.map(|line| line.trim_suffix(b"\r"));
     let mut lines = Vec::from_iter(lines.flat_map(|line| line.split(|byte| *byte == b'\r')));
     while lines.pop_if(|line| line.is_empty()).is_some() {}
     lines
@@ -155,7 +155,7 @@ fn split(line: &str) -> (&str, &str) {
     });
     let Some(end) = end else { return (line, "") };
     let rest = line[end..].trim_start_matches(is_white);
-    let rest = rest.strip_prefix(is_separator).unwrap_or(rest);
+    let rest = rest.trim_prefix(is_separator);
     (&line[..end], rest.trim_start_matches(is_white))
 }
 

@@ -365,9 +365,7 @@ fn is_known(key: &str) -> bool {
 }
 
 fn suggestion(nearest: Option<&'static str>) -> String {
-    nearest.map_or_else(String::new, |nearest| {
-        format!("; did you mean `{nearest}`?")
-    })
+    nearest.map_or_default(|nearest| format!("; did you mean `{nearest}`?"))
 }
 
 impl fmt::Display for Place {

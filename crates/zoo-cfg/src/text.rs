@@ -44,7 +44,7 @@ pub fn syntax_hint(value: &str) -> Option<&'static str> {
 /// The hint of [`syntax_hint`] in parentheses, to append to a message.
 pub(super) fn hint(value: &str) -> String {
     let hint = syntax_hint(value);
-    hint.map_or_else(String::new, |hint| format!(" ({hint})"))
+    hint.map_or_default(|hint| format!(" ({hint})"))
 }
 
 /// As [`syntax_hint`], for the path of a directory.

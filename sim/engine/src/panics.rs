@@ -35,7 +35,7 @@ fn install() {
             .map(String::as_str)
             .or_else(|| payload.downcast_ref::<&str>().copied())
             .unwrap_or("without a message");
-        let place = info.location().map_or_else(String::new, |at| {
+        let place = info.location().map_or_default(|at| {
             let file = at
                 .file()
                 .rsplit_once("crates/")

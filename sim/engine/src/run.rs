@@ -183,7 +183,7 @@ pub(crate) fn report(
     let violation = outcome.as_ref().err();
     let verdict = void::verdict(world.ensemble.void, violation);
     let violation = violation.filter(|_| verdict.is_failure());
-    let story = violation.map_or_else(Vec::new, |it| {
+    let story = violation.map_or_default(|it| {
         story::lines(options, &drawn, it, &world.env.notes, world.env.queue.now())
     });
     let trace = world.take_trace(violation);

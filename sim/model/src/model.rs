@@ -124,7 +124,7 @@ impl Node {
     /// Fails unless the caller has one of the permissions.
     pub fn allows(&self, perms: i32, caller: &Caller) -> Result<(), i32> {
         let is_allowed = self.acl.allows(perms, caller);
-        is_allowed.then_some(()).ok_or(code::NO_AUTH)
+        is_allowed.ok_or(code::NO_AUTH)
     }
 
     /// Whether the leader may delete it at this wall-clock time, provided that it has no children.

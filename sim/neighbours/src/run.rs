@@ -499,7 +499,7 @@ impl Run {
             recovery: Recovery::default(),
             faults: std::mem::take(&mut self.counters),
             rules: Tally::take(),
-            story: violation.map_or_else(Vec::new, |it| {
+            story: violation.map_or_default(|it| {
                 story::lines(options, &drawn, it, &machines.notes, machines.now())
             }),
             drawn,

@@ -87,7 +87,7 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
 }
 
 fn module_of(file: &str) -> Module {
-    let path = file.strip_suffix(".rs").unwrap_or(file);
+    let path = file.trim_suffix(".rs");
     let mut parts: Module = path.split('/').map(str::to_owned).collect();
     if let Some("lib" | "main" | "mod") = parts.last().map(String::as_str) {
         parts.pop();

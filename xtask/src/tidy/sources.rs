@@ -89,7 +89,7 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
 
 /// The paths, without `.rs`, of the test-only modules that a file declares.
 fn test_modules(name: &str, text: &str) -> Vec<String> {
-    let stem = name.strip_suffix(".rs").unwrap_or(name);
+    let stem = name.trim_suffix(".rs");
     let folder = match stem.rsplit_once('/') {
         Some((folder, "lib" | "main" | "mod")) => folder,
         Some(_) | None => stem,
@@ -232,6 +232,7 @@ fn numbered(text: &str) -> impl Iterator<Item = (usize, &str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn a_test_that_is_switched_off_is_found_with_its_line() {
@@ -277,10 +278,7 @@ mod tests {
         }
         for expression in [r#""a", b(), ()"#, "\n\"a\",\n\")\",\nc,\n"] {
             let found = found(expression);
-            assert!(
-                matches!(&found[..], [it] if it.starts_with("2: ")),
-                "{found:?}"
-            );
+            assert_matches!(&found[..], [it] if it.starts_with("2: "));
         }
     }
 

@@ -2,6 +2,7 @@ use super::*;
 use crate::check_start;
 use replica::StoredState;
 use session::Sessions;
+use std::assert_matches;
 use std::collections::BTreeMap;
 use vivarium_log::Level;
 use wal::{DataIdentity, Directory, Disk, DiskOp, File};
@@ -107,7 +108,7 @@ fn an_import_that_fails_at_any_step_leaves_the_directories_as_they_were() {
 
         let imported = contents(server.home.path());
         let again = server.import(0, &|| {});
-        assert!(matches!(again, Err(MoveError::HasData(_))));
+        assert_matches!(again, Err(MoveError::HasData(_)));
         assert_eq!(contents(server.home.path()), imported);
     }
 }
@@ -143,5 +144,5 @@ fn an_import_is_refused_while_the_log_is_open() {
     let server = Server::new("data");
     let _apache = fs::File::open(server.log.join("version-2/log.2")).unwrap();
     let refused = server.import(usize::MAX, &|| {});
-    assert!(matches!(refused, Err(MoveError::StillRunning(_))));
+    assert_matches!(refused, Err(MoveError::StillRunning(_)));
 }

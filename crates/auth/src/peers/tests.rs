@@ -4,6 +4,7 @@
 use super::*;
 use alloc::string::ToString;
 use alloc::vec;
+use core::assert_matches;
 use proptest::prelude::*;
 
 fn rules(user: &str, password: &str, required: bool) -> PeerAuthRules {
@@ -105,8 +106,8 @@ fn why(step: &PeerStep) -> &str {
 fn servers_with_the_same_password_authenticate_each_other() {
     let same = rules("zk", "secret", true);
     let (dialler, acceptor) = exchange(&same, &same);
-    assert!(matches!(dialler, PeerStep::Over { .. }), "{dialler:?}");
-    assert!(matches!(acceptor, PeerStep::Over { .. }), "{acceptor:?}");
+    assert_matches!(dialler, PeerStep::Over { .. });
+    assert_matches!(acceptor, PeerStep::Over { .. });
 }
 
 #[test]
@@ -114,8 +115,8 @@ fn a_wrong_user_or_password_fails_at_both_ends() {
     for (user, password) in [("zk", "wrong"), ("eve", "secret"), ("eve", "")] {
         let (dialler, acceptor) =
             exchange(&rules(user, password, true), &rules("zk", "secret", true));
-        assert!(matches!(dialler, PeerStep::Refused { .. }), "{dialler:?}");
-        assert!(matches!(acceptor, PeerStep::Refused { .. }), "{acceptor:?}");
+        assert_matches!(dialler, PeerStep::Refused { .. });
+        assert_matches!(acceptor, PeerStep::Refused { .. });
     }
 }
 
@@ -126,7 +127,7 @@ fn an_unauthenticated_peer_is_rejected_only_if_authentication_is_required() {
         let mut auth = PeerProof::accepted([2; NONCE_BYTES]);
         let step = auth.step(&rules("zk", "secret", required), handshake);
         if required {
-            assert!(matches!(step, PeerStep::Refused { .. }), "{step:?}");
+            assert_matches!(step, PeerStep::Refused { .. });
         } else {
             let (send, rest) = (Vec::new(), handshake.to_vec());
             assert_eq!(step, PeerStep::Over { send, rest });
@@ -137,7 +138,7 @@ fn an_unauthenticated_peer_is_rejected_only_if_authentication_is_required() {
 #[test]
 fn a_ticket_for_a_members_host_is_accepted() {
     let (dialler, acceptor) = exchange(&by_kerberos(), &by_kerberos());
-    assert!(matches!(dialler, PeerStep::Over { .. }), "{dialler:?}");
+    assert_matches!(dialler, PeerStep::Over { .. });
     let success = b"\x5F\x24\x35\x01\x35\x01\xED\xCC\0\0\0\x01\xff\xff\xff\xff";
     let (send, rest) = (success.to_vec(), Vec::new());
     assert_eq!(acceptor, PeerStep::Over { send, rest });
@@ -177,8 +178,8 @@ fn a_mechanism_mismatch_is_explained() {
     };
     for dialling in [password, by_kerberos()] {
         let (dialler, acceptor) = exchange(&dialling, &both);
-        assert!(matches!(dialler, PeerStep::Over { .. }), "{dialler:?}");
-        assert!(matches!(acceptor, PeerStep::Over { .. }), "{acceptor:?}");
+        assert_matches!(dialler, PeerStep::Over { .. });
+        assert_matches!(acceptor, PeerStep::Over { .. });
     }
 }
 
@@ -188,7 +189,7 @@ fn success_before_the_last_token_is_refused() {
     let mut auth = PeerProof::with_ticket();
     let ticket = fake_kerberos("zk/zk1@R", b"");
     let step = auth.answered(&rules, ticket, |_| true);
-    assert!(matches!(step, PeerStep::GoOn(_)), "{step:?}");
+    assert_matches!(step, PeerStep::GoOn(_));
     let step = auth.step(&rules, &done_without_token());
     assert!(why(&step).contains("at the wrong time"), "{step:?}");
 }
@@ -201,7 +202,7 @@ fn nothing_may_follow_a_token_before_its_answer() {
         let bytes = [&ticket[..], &ticket[..cut]].concat();
         let mut step = auth.step(&by_kerberos(), &bytes);
         if cut == 0 {
-            assert!(matches!(step, PeerStep::Ask(_)), "{step:?}");
+            assert_matches!(step, PeerStep::Ask(_));
             step = auth.step(&by_kerberos(), &ticket[..1]);
         }
         assert!(why(&step).contains("does not wait"), "{step:?}");

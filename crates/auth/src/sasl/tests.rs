@@ -4,6 +4,7 @@ use alloc::format;
 use alloc::string::ToString;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use core::assert_matches;
 use proptest::prelude::*;
 
 /// The random bytes of a nonce recorded from ZooKeeper 3.9.5.
@@ -35,7 +36,7 @@ fn server(sasl: SaslRules) -> Authenticator {
 fn challenged(authenticator: &Authenticator) -> Conversation {
     let mut conversation = Conversation::default();
     let answer = authenticator.step(&mut conversation, nonce_of(NONCE), b"");
-    assert!(matches!(answer, SaslAnswer::Token(_)), "{answer:?}");
+    assert_matches!(answer, SaslAnswer::Token(_));
     conversation
 }
 
@@ -108,10 +109,7 @@ fn a_right_answer_to_another_challenge_is_refused() {
     let authenticator = server(users(&[("bob", "bobpw")]));
     let other_nonce = NONCE.replace('A', "B");
     let accepted = answered(&authenticator, &BOB.token());
-    assert!(
-        matches!(accepted, SaslAnswer::Proven { .. }),
-        "{accepted:?}"
-    );
+    assert_matches!(accepted, SaslAnswer::Proven { .. });
     for response in [
         Response {
             nonce: &other_nonce,
@@ -186,7 +184,7 @@ fn a_non_ascii_name_may_be_hashed_as_latin_1_or_utf_8() {
             .replace(",authzid=\"bob\"", "")
             .replace("RESPONSE", response);
         let answer = answered(&authenticator, &token);
-        assert!(matches!(answer, SaslAnswer::Proven { .. }), "{answer:?}");
+        assert_matches!(answer, SaslAnswer::Proven { .. });
     }
 }
 
@@ -238,7 +236,7 @@ fn a_finished_exchange_rejects_further_tokens() {
     let token = BOB.token();
     let nonce = [0; NONCE_BYTES];
     let first = authenticator.step(&mut conversation, nonce, token.as_bytes());
-    assert!(matches!(first, SaslAnswer::Proven { .. }), "{first:?}");
+    assert_matches!(first, SaslAnswer::Proven { .. });
     for again in [&b""[..], token.as_bytes()] {
         assert_eq!(
             authenticator.step(&mut conversation, nonce, again),

@@ -4,6 +4,7 @@ use crate::{
     Client, ClientConfig, ClientError, ClientRequest, ConnectionState, Input, Output, Response,
     Ticket, WatchedEvent,
 };
+use core::assert_matches;
 use core::time::Duration;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
@@ -120,10 +121,7 @@ impl Harness {
     /// Dials and connects; returns the handshake.
     pub(super) fn connect(&mut self) -> Vec<u8> {
         let outputs = self.wait();
-        assert!(
-            matches!(outputs[..], [Output::Connect { .. }]),
-            "{outputs:?}"
-        );
+        assert_matches!(outputs[..], [Output::Connect { .. }]);
         match &self.step(Input::Connected)[..] {
             [Output::Send(frame)] => frame[4..].to_vec(),
             other => panic!("{other:?}"),

@@ -2,6 +2,7 @@
 
 use super::harness::*;
 use crate::*;
+use core::assert_matches;
 use proptest::prelude::*;
 use std::collections::VecDeque;
 use std::vec::Vec;
@@ -85,9 +86,7 @@ impl Model {
         for &table in tables {
             left[table].retain(|held| !is_old && mode.is_some_and(|mode| mode != *held));
         }
-        let result = (left != self.tables)
-            .then_some(())
-            .ok_or(ErrorCode::NoWatcher);
+        let result = (left != self.tables).ok_or(ErrorCode::NoWatcher);
         if !is_check {
             self.tables = left;
         }
@@ -290,10 +289,7 @@ fn a_current_server_is_asked_once_and_gets_the_requests_unchanged_and_in_order()
     assert!(model.results.iter().map(|(ticket, _)| ticket.0).eq(0..3));
     assert_eq!(model.tables[DATA], [Mode::Persistent, Mode::Once]);
     let (_, sent) = model.harness.send_request(read());
-    assert!(matches!(
-        sent.request(),
-        Request::GetData { watch: true, .. }
-    ));
+    assert_matches!(sent.request(), Request::GetData { watch: true, .. });
 }
 
 #[test]
@@ -314,8 +310,5 @@ fn a_watch_does_not_rely_on_one_that_was_rejected() {
     let (_, question) = harness.send_request(read());
     harness.reply_err(rejected.xid(), ErrorCode::ThrottledOp);
     let sent = sent(&harness.reply_err(question.xid(), ErrorCode::MarshallingError));
-    assert!(matches!(
-        sent[0].request(),
-        Request::GetData { watch: true, .. }
-    ));
+    assert_matches!(sent[0].request(), Request::GetData { watch: true, .. });
 }

@@ -3,6 +3,7 @@
 use super::harness::*;
 use crate::*;
 use auth::{AuthRules, Authenticator, Conversation, NONCE_BYTES, Password, SaslAnswer, SaslRules};
+use core::assert_matches;
 use std::format;
 use std::vec::Vec;
 use zk_proto::{Request, reply};
@@ -74,10 +75,7 @@ fn requests_wait_until_sasl_completes() {
     let served = server.answer(&mut harness, &second);
     assert_eq!(harness.client.state(), ConnectionState::Connected);
     let sent = sent(&served);
-    assert!(
-        matches!(sent[0].request(), Request::GetData { .. }),
-        "{sent:?}"
-    );
+    assert_matches!(sent[0].request(), Request::GetData { .. }, "{sent:?}");
 }
 
 #[test]
@@ -146,12 +144,9 @@ fn sasl_added_later_runs_on_the_current_and_the_next_connection() {
     let refused = harness.reply_err(asked.xid(), ErrorCode::NoNode);
     assert_eq!(replies(&refused)[0].0, before);
     let served = server.answer(&mut harness, &second);
-    assert!(matches!(
-        sent(&served)[0].request(),
-        Request::GetData { .. }
-    ));
+    assert_matches!(sent(&served)[0].request(), Request::GetData { .. });
     let again = harness.reconnect();
-    assert!(matches!(again[..], [ref token] if matches!(token.request(), Request::Sasl { .. })));
+    assert_matches!(again[..], [ref token] if matches!(token.request(), Request::Sasl { .. }));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 use super::harness::*;
 use crate::*;
+use core::assert_matches;
 use core::time::Duration;
 use std::string::String;
 use std::vec;
@@ -189,7 +190,7 @@ fn a_handshake_timeout_moves_on_to_the_next_server() {
     );
     assert_eq!(outputs[0], Output::Disconnect);
     assert_eq!(loss_of(&outputs), Some(Loss::HandshakeTimeout));
-    assert!(matches!(harness.wait()[..], [Output::Connect { .. }]));
+    assert_matches!(harness.wait()[..], [Output::Connect { .. }]);
 }
 
 #[test]
@@ -349,9 +350,7 @@ fn a_closed_handshake_is_no_answer() {
         assert!(rounds.next().is_some(), "the client never stops dialling");
         assert!(harness.now < Instant::ZERO + TIMEOUT * 2);
         let outputs = harness.step(Input::Connected);
-        assert!(
-            matches!(&outputs[..], [Output::Send(it)] if handshake(&it[4..]).session == SESSION)
-        );
+        assert_matches!(&outputs[..], [Output::Send(it)] if handshake(&it[4..]).session == SESSION);
         harness.step(Input::Closed);
     }
     assert_eq!(harness.client.state(), ConnectionState::Over(End::Expired));
@@ -501,10 +500,7 @@ fn a_new_connection_sends_credentials_then_watches_then_requests() {
 fn a_client_dials_at_once_and_once_only() {
     let mut harness = Harness::new(config());
     assert_eq!(harness.client.next_deadline(), Some(Instant::ZERO));
-    assert!(matches!(
-        harness.step(Input::Timeout)[..],
-        [Output::Connect { .. }]
-    ));
+    assert_matches!(harness.step(Input::Timeout)[..], [Output::Connect { .. }]);
     assert!(harness.step(Input::Timeout).is_empty());
 }
 

@@ -2,6 +2,7 @@
 
 use super::harness::*;
 use crate::*;
+use core::assert_matches;
 use std::format;
 use std::string::String;
 use std::vec;
@@ -219,15 +220,12 @@ fn exists_returns_none_for_a_missing_node() {
 fn a_reply_carries_the_servers_zxid() {
     let mut harness = Harness::connected(config());
     let (_, outputs) = harness.exchange(get("/a"), reply_data("x"));
-    assert!(
-        matches!(
-            outputs[..],
-            [Output::Reply {
-                zxid: Some(Zxid(40)),
-                ..
-            }]
-        ),
-        "{outputs:?}"
+    assert_matches!(
+        outputs[..],
+        [Output::Reply {
+            zxid: Some(Zxid(40)),
+            ..
+        }]
     );
 }
 
@@ -341,7 +339,7 @@ fn a_chroot_holds_inside_a_multi() {
     let Request::Write(Op::Multi(ops)) = sent.request() else {
         panic!("a multi")
     };
-    assert!(matches!(&ops[0], Op::Create(op) if op.path.as_deref() == Some("/app/a")));
+    assert_matches!(&ops[0], Op::Create(op) if op.path.as_deref() == Some("/app/a"));
     assert_eq!(
         ops[1],
         Op::Check {

@@ -75,7 +75,7 @@ impl Stage {
                 diverged,
                 aborted,
             } => {
-                let aborted = aborted.map_or_else(String::new, |at| format!(" aborted={at}"));
+                let aborted = aborted.map_or_default(|at| format!(" aborted={at}"));
                 format!(
                     "stage=following zxid={zxid:#x} servers={servers} diverged={diverged}{aborted}"
                 )

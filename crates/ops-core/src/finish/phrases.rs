@@ -25,8 +25,7 @@ impl Stage {
                 } else {
                     ""
                 };
-                let aborted =
-                    aborted.map_or_else(String::new, |at| format!(", mark {at} called off"));
+                let aborted = aborted.map_or_default(|at| format!(", mark {at} called off"));
                 format!("following to {zxid:#x}, one of {servers} new servers{diverged}{aborted}")
             }
             Stage::Late { version, servers } => {

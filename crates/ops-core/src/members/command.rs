@@ -115,7 +115,7 @@ impl Request {
 
 impl NewServer {
     fn parse(text: &str) -> Result<NewServer, String> {
-        let line = text.strip_prefix("server.").unwrap_or(text);
+        let line = text.trim_prefix("server.");
         let invalid = |why: &str| {
             format!("invalid server `{text}`: {why}; write it like 4=zoo4:2888:3888;2181")
         };

@@ -1,4 +1,5 @@
 use super::*;
+use core::assert_matches;
 
 const TWO: &str = "server.1=a:1:2;3\nserver.2=b:1:2;3\n";
 
@@ -151,7 +152,7 @@ fn a_leader_that_cannot_reconfigure_is_not_asked_again() {
     let mut members = started(&Command::Remove(2));
     answer(&mut members, TWO);
     let output = feed(&mut members, 0, Input::Rejected(ErrorCode::Unimplemented));
-    assert!(matches!(output, Some(Output::Finished(Err(why))) if why.contains("migration")));
+    assert_matches!(output, Some(Output::Finished(Err(why))) if why.contains("migration"));
 }
 
 #[test]
@@ -173,10 +174,7 @@ fn the_advised_command_adds_a_client_port_to_a_server_with_several_addresses() {
     let server = advice.split('\'').nth(1).unwrap().replace("PORT", "3");
     let observer = false;
     let output = answer(&mut started(&Command::Add { server, observer }), &config);
-    assert!(
-        matches!(output, Some(Output::Reconfig { .. })),
-        "{output:?}"
-    );
+    assert_matches!(output, Some(Output::Reconfig { .. }));
 }
 
 #[test]

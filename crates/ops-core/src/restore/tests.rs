@@ -1,5 +1,6 @@
 use super::*;
 use alloc::string::ToString;
+use core::assert_matches;
 use zk_types::{Acl, CreateTxn, NodeKind, SessionId, Txn, TxnHeader, WallTime};
 use znode_tree::TreeConfig;
 
@@ -117,10 +118,7 @@ fn a_restore_fails_if_the_leader_refuses_to_skip_epochs() {
     let skip = Output::Submit(Vec::from([RestoreStep::ContinueAfter(Zxid(7))]));
     assert_eq!(feed(&mut restore, Input::Applied), skip);
     let rejected = Input::Rejected(ErrorCode::MarshallingError);
-    assert!(matches!(
-        feed(&mut restore, rejected),
-        Output::Finished(Err(_))
-    ));
+    assert_matches!(feed(&mut restore, rejected), Output::Finished(Err(_)));
 }
 
 #[test]

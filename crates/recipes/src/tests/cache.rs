@@ -5,6 +5,7 @@ use super::server::event;
 use super::*;
 use crate::machine::NO_AUTH;
 use client_core::{AddWatchMode, EventKind, KeeperState, RecipeError, WatchedEvent};
+use core::assert_matches;
 
 #[test]
 fn a_cache_reloads_after_a_reconnect() {
@@ -95,7 +96,7 @@ fn a_cache_whose_watch_has_ended_sets_it_again() {
     cache.handle(Input::WatchEnded { ask: Ask(0) });
     assert!(!cache.is_complete());
     let (_, request) = next_request(&mut cache);
-    assert!(matches!(request, ClientRequest::AddWatch { .. }));
+    assert_matches!(request, ClientRequest::AddWatch { .. });
 }
 
 #[test]
@@ -107,7 +108,7 @@ fn a_cache_syncs_and_reloads_in_the_next_session() {
     let mut cache = expired.resumed().unwrap();
     for result in [Err(ClientError::ConnectionLoss), Ok(Response::Done)] {
         let request = answer(&mut cache, result);
-        assert!(matches!(request, ClientRequest::Sync { .. }), "{request:?}");
+        assert_matches!(request, ClientRequest::Sync { .. });
         assert_eq!(cache.get("/a").unwrap().unwrap().data, b"");
     }
     answer(&mut cache, Ok(Response::Done));

@@ -6,6 +6,7 @@ use super::unknown_codes::{QUEUED, first_in_the_queue};
 use super::*;
 use crate::machine::{NO_AUTH, NO_NODE, NODE_EXISTS};
 use client_core::{PartError, RecipeError};
+use core::assert_matches;
 use zk_types::{Instant, Perms};
 
 fn lease(pool: &Pool) -> Run<Lease> {
@@ -278,10 +279,7 @@ fn a_trial_whose_ancestor_has_changed_or_whose_reply_is_lost_starts_again() {
         let mut inheritance = below_a_drop_box();
         round_trip(&mut inheritance, &[result.clone(), result.clone(), result]);
         assert_eq!(inheritance.acl("/a"), None);
-        assert!(matches!(
-            next_request(&mut inheritance).1,
-            ClientRequest::Sync { .. }
-        ));
+        assert_matches!(next_request(&mut inheritance).1, ClientRequest::Sync { .. });
     }
 }
 

@@ -4,6 +4,7 @@ use super::*;
 use crate::retries::SessionLimit;
 use client_core::{ChaCha8Rng, Client, ClientConfig, Output as SessionOutput, SeedableRng};
 use client_core::{EventKind, KeeperState};
+use core::assert_matches;
 use core::time::Duration;
 use zk_types::Instant;
 
@@ -262,12 +263,12 @@ fn a_node_whose_data_changes_during_each_request_is_written_recreated_and_report
     for result in [Err(refused), Ok(Response::Set(STAT))] {
         busy(&mut presence, Ok(exists.clone()));
         let write = busy(&mut presence, result.clone());
-        assert!(matches!(write, ClientRequest::SetData { .. }), "{write:?}");
+        assert_matches!(write, ClientRequest::SetData { .. });
         assert_eq!(presence.last_refusal(), result.err());
     }
     busy(&mut presence, Ok(Response::Exists(None)));
     let create = busy(&mut presence, node_created());
-    assert!(matches!(create, ClientRequest::Create(_)), "{create:?}");
+    assert_matches!(create, ClientRequest::Create(_));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use super::run::{LOST_REQUEST, Plan, Run};
 use super::server::{OWN, RIVAL};
 use super::*;
+use core::assert_matches;
 
 fn participant(size: usize) -> Run<Participant> {
     let participant = Participant::new("/job", size, "me", Vec::new(), Acl::open().to_vec());
@@ -160,5 +161,5 @@ fn an_unreadable_holder_may_leave_before_the_directory_is_watched() {
     run.server.unreadable = &[HOLDER];
     run.run_until(|it| matches!(it, ClientRequest::GetChildren { watch: Some(_), .. }));
     run.server.remove(HOLDER);
-    assert!(matches!(run.settle().standing(), Standing::Held { .. }));
+    assert_matches!(run.settle().standing(), Standing::Held { .. });
 }

@@ -6,6 +6,7 @@ use alloc::format;
 use client_core::{
     AddWatchMode, Create, CreateMode, CreateReply, EventKind, KeeperState, WatchedEvent,
 };
+use core::assert_matches;
 
 pub(super) const OWN: SessionId = SessionId(1);
 pub(super) const RIVAL: SessionId = SessionId(2);
@@ -176,7 +177,7 @@ impl Server {
         } else if let ClientRequest::Multi(ops) = request {
             Ok(Response::Multi(self.multi(ops)))
         } else {
-            assert!(matches!(request, ClientRequest::Sync { .. }), "{request:?}");
+            assert_matches!(request, ClientRequest::Sync { .. });
             Ok(Response::Done)
         }
     }
@@ -225,7 +226,7 @@ impl Server {
     fn check(&self, path: &str, version: Option<i32>) -> Result<(), ErrorCode> {
         let stat = self.stat(path).ok_or(ErrorCode::NoNode)?;
         let is_current = version.is_none_or(|version| version == stat.version);
-        is_current.then_some(()).ok_or(ErrorCode::BadVersion)
+        is_current.ok_or(ErrorCode::BadVersion)
     }
 
     fn create(&mut self, create: &Create) -> Result<(String, Option<Stat>), ErrorCode> {

@@ -1,6 +1,7 @@
 //! A request that fails with an unknown error code may still have been applied.
 
 use super::*;
+use core::assert_matches;
 
 const UNKNOWN: ClientError = ClientError::UnknownCode(-999);
 pub(super) const QUEUED: [&str; 2] = ["_c_me-lock-0000000001", "_c_me__lock__0000000002"];
@@ -78,7 +79,7 @@ fn a_contender_keeps_its_place_through_timeouts_between_servers() {
     answer(&mut contender, Ok(Response::Done));
     answer(&mut contender, children(&QUEUED));
     answer(&mut contender, data(b""));
-    assert!(matches!(contender.standing(), Standing::Held { .. }));
+    assert_matches!(contender.standing(), Standing::Held { .. });
 }
 
 #[test]

@@ -247,9 +247,7 @@ impl Clients {
 
     pub(crate) fn take_paused_input(&mut self, conn: ConnId) -> Vec<u8> {
         let connection = self.connections.get_mut(conn);
-        connection.map_or_else(Vec::new, |connection| {
-            mem::take(&mut connection.paused_input)
-        })
+        connection.map_or_default(|connection| mem::take(&mut connection.paused_input))
     }
 
     pub(crate) fn resume_stream<'b>(

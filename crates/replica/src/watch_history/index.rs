@@ -105,7 +105,7 @@ impl Half {
         // An ancestor's watch comes first, so a nested one stops at its first entry.
         let mut below = BTreeSet::new();
         for path in &watched.recursive {
-            let prefix = format!("{}/", path.strip_suffix('/').unwrap_or(path));
+            let prefix = format!("{}/", path.trim_suffix('/'));
             let is_new =
                 |number: &usize| self.path(*number).starts_with(&prefix) && below.insert(*number);
             let start = prefix.as_str();

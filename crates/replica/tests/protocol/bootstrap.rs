@@ -5,6 +5,7 @@ use crate::support::*;
 use replica::io::Input;
 use replica::{Command, StoredState};
 use session::Sessions;
+use std::assert_matches;
 use wal::{DataIdentity, RefoundError, Wal};
 use zk_types::{
     Acl, CreateTxn, Epoch, NodeKind, ServerId, SessionId, Standing, Txn, TxnHeader, WallTime, Zxid,
@@ -245,10 +246,7 @@ fn refound_rejects_a_corrupt_log_and_leaves_it_unchanged() {
     standalone.disk(0).corrupt_log(200);
     let before = standalone.disk(0).clone();
     let refused = Wal::refound(standalone.disk(0), ServerId(1));
-    assert!(
-        matches!(refused, Err(RefoundError::Unusable(_))),
-        "{refused:?}"
-    );
+    assert_matches!(refused, Err(RefoundError::Unusable(_)));
     assert!(*standalone.disk(0) == before, "nothing is changed");
 }
 

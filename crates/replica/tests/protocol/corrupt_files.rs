@@ -3,6 +3,7 @@
 use crate::reconfig::write;
 use crate::released_data::released;
 use crate::support::*;
+use std::assert_matches;
 use wal::Finding;
 
 const SEGMENT: &str = "log.0000000000000002";
@@ -37,14 +38,14 @@ fn a_missing_snapshot_does_not_count() {
     disk.files.retain(|file, _| file.name != NEWEST_SNAPSHOT);
     let mut server = Standalone::start_on(disk, config());
     let finding = &server.replica.findings()[0];
-    assert!(matches!(finding, Finding::SnapshotInvalid { .. }));
+    assert_matches!(finding, Finding::SnapshotInvalid { .. });
     assert_eq!(count_in(&server.four_letters("mntr")), 0);
 }
 
 #[test]
 fn a_damaged_record_counts_even_if_a_snapshot_covers_it() {
     let (finding, count) = start_after(SEGMENT, |it| it[1_000] ^= 1);
-    assert!(matches!(finding, Finding::DamageBelowBase { .. }));
+    assert_matches!(finding, Finding::DamageBelowBase { .. });
     assert_eq!(count, 1);
 }
 
@@ -70,10 +71,10 @@ fn the_torn_writes_of_a_power_cut_do_not_count() {
         let last = it.iter().rposition(|byte| *byte != 0);
         it[last.expect("it has records")] = 0;
     });
-    assert!(matches!(finding, Finding::TornTail { .. }), "{finding}");
+    assert_matches!(finding, Finding::TornTail { .. }, "{finding}");
     assert_eq!(count, 0);
 
     let (finding, count) = start_after("promise", |it| it[24] ^= 1);
-    assert!(matches!(finding, Finding::CopyRepaired { .. }), "{finding}");
+    assert_matches!(finding, Finding::CopyRepaired { .. }, "{finding}");
     assert_eq!(count, 0);
 }

@@ -3,6 +3,7 @@
 use crate::support::*;
 use replica::io::Input;
 use replica::{ConnId, Notice, Unserved};
+use std::assert_matches;
 use std::net::IpAddr;
 use std::time::Duration;
 use zk_proto::{AuthPacket, Request};
@@ -53,7 +54,7 @@ fn a_frame_that_is_too_long_is_reported() {
     let Some(Notice::ClientClosed { why, .. }) = server.next_notice() else {
         panic!("nothing was reported");
     };
-    assert!(matches!(why, Unserved::Length { length, .. } if length == 64 << 20));
+    assert_matches!(why, Unserved::Length { length, .. } if length == 64 << 20);
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use crate::support::*;
 use replica::io::Input;
+use std::assert_matches;
 use zk_proto::{
     KeeperRead, KeeperResult, ListFilter, OpCode, OpResult, PageRequest, ReadOp, ReplyHeader,
     Request, Response,
@@ -139,15 +140,13 @@ fn multi_read_extensions_need_the_feature_flags_to_be_read() {
     let Response::Multi(results) = received[0].response() else {
         panic!("results")
     };
-    assert!(matches!(results[0], OpResult::Exists { .. }));
+    assert_matches!(results[0], OpResult::Exists { .. });
     assert_eq!(
         results[1],
         OpResult::Keeper(KeeperResult::FailedRead(OpCode::Exists, ErrorCode::NoNode)),
         "the others are answered nevertheless"
     );
-    assert!(
-        matches!(&results[2], OpResult::GetChildren2 { children, .. } if children[..] == ["e"])
-    );
+    assert_matches!(&results[2], OpResult::GetChildren2 { children, .. } if children[..] == ["e"]);
     let received = server.ask(&mut client, &set("/a/d", b"new", -1));
     assert_eq!(event_of(&received[0]), "NodeDataChanged /a/d");
     let received = server.ask(&mut client, &create("/none", b"", 0));
@@ -350,7 +349,7 @@ fn a_multi_read_may_list_descendants() {
     };
     let children = vec!["/a/b/c".into()];
     assert_eq!(results[0], OpResult::GetChildren { children });
-    assert!(matches!(&results[1], OpResult::GetChildren { children } if children.len() == 2));
+    assert_matches!(&results[1], OpResult::GetChildren { children } if children.len() == 2);
     let failed = KeeperResult::FailedRead(OpCode::ListRecursive, ErrorCode::NoNode);
     assert_eq!(results[2], OpResult::Keeper(failed));
 }
@@ -422,7 +421,7 @@ fn keeper_clients_create_ttl_nodes_and_containers_without_extended_types() {
     assert_eq!(ask(&mut other, ttl("/a")).err(), UNIMPLEMENTED);
     for op in [ttl("/a"), create("/c", CreateCall::Container, CONTAINER)] {
         let received = ask(&mut keeper, op);
-        assert!(matches!(received.response(), Response::PathStat { .. }));
+        assert_matches!(received.response(), Response::PathStat { .. });
     }
     let multi = |path| Op::Multi(vec![create("/m", CreateCall::Create, 0), ttl(path)]);
     let failed = |code| OpResult::Failed(code);
@@ -434,7 +433,7 @@ fn keeper_clients_create_ttl_nodes_and_containers_without_extended_types() {
     let Response::Multi(results) = received.response() else {
         panic!("results")
     };
-    assert!(matches!(results[1], OpResult::Create2 { .. }));
+    assert_matches!(results[1], OpResult::Create2 { .. });
 }
 
 #[test]

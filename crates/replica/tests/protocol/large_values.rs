@@ -2,7 +2,6 @@
 
 use crate::support::*;
 use replica::io::{Input, Output};
-use std::convert::Infallible;
 use std::ops::Range;
 use wal::{Disk, DiskOp, File, VectoredBytes};
 
@@ -10,22 +9,17 @@ use wal::{Disk, DiskOp, File, VectoredBytes};
 struct Addresses(Vec<Range<*const u8>>);
 
 impl Disk for Addresses {
-    type Error = Infallible;
+    type Error = !;
 
-    fn list(&mut self) -> Result<Vec<(File, u64)>, Infallible> {
+    fn list(&mut self) -> Result<Vec<(File, u64)>, !> {
         unreachable!("it gets only vectored writes")
     }
 
-    fn run(&mut self, _: &DiskOp) -> Result<Vec<u8>, Infallible> {
+    fn run(&mut self, _: &DiskOp) -> Result<Vec<u8>, !> {
         unreachable!("it gets only vectored writes")
     }
 
-    fn write_vectored(
-        &mut self,
-        _: &File,
-        _: u64,
-        bytes: &VectoredBytes,
-    ) -> Result<(), Infallible> {
+    fn write_vectored(&mut self, _: &File, _: u64, bytes: &VectoredBytes) -> Result<(), !> {
         self.0.extend(bytes.slices().map(<[u8]>::as_ptr_range));
         Ok(())
     }

@@ -3,6 +3,7 @@
 use crate::support::*;
 use replica::io::Input;
 use replica::{ConnId, MemoryPressure, Notice, Settings};
+use std::assert_matches;
 use std::time::Duration;
 use zk_proto::{Request, SetWatches};
 use zk_types::SessionId;
@@ -39,13 +40,13 @@ fn a_later_warning_counts_the_refused_writes_since_the_last() {
         take_warnings(&mut server)
     };
     assert_eq!(refuse(3).len(), 1);
-    assert!(matches!(
+    assert_matches!(
         refuse(1)[..],
         [
             MemoryPressure::WritesRefused { .. },
             MemoryPressure::RefusalCount { writes: 3, .. }
         ]
-    ));
+    );
 }
 
 #[test]
@@ -55,17 +56,17 @@ fn a_full_server_warns_refuses_growth_and_starts_with_a_smaller_limit() {
     server.assert_ok(&mut client, &create("/a", &[0; 21_000], 0));
     assert_eq!(take_warnings(&mut server), []);
     server.assert_ok(&mut client, &create("/b", &[0; 2_000], 0));
-    assert!(matches!(
+    assert_matches!(
         take_warnings(&mut server)[..],
         [MemoryPressure::High { limit: 30_002, .. }]
-    ));
+    );
     for _ in 0..2 {
         server.assert_code(&mut client, &create("/c", &[0; 6_000], 0), QUOTA_EXCEEDED);
     }
-    assert!(matches!(
+    assert_matches!(
         take_warnings(&mut server)[..],
         [MemoryPressure::WritesRefused { .. }]
-    ));
+    );
     let metrics = server.four_letters("mntr");
     for line in [
         "zk_memory_data_limit_bytes\t30002\n",

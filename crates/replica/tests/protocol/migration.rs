@@ -9,6 +9,7 @@ use apache_peer::{Kind, Packet};
 use ops_core::finish::{CUTOVER_ZNODE, NewServer, Setting, Stage, Unreached};
 use replica::Settings;
 use replica::io::Input;
+use std::assert_matches;
 use std::time::Duration;
 use wal::{Disk, Repair, Ticket, Unread, Wal, WalConfig};
 use zk_proto::{ConnectRequest, OpCode, Request, decode_op, encode_txn};
@@ -347,7 +348,7 @@ fn unreached_after(ensemble: &mut Ensemble, time: Duration) -> Option<Unreached>
     let srvr = ensemble.four_letters(0, b"srvr");
     let (_version, rest) = srvr.split_once('\n').expect("it has lines");
     let stated = NewServer::parse(rest).expect("it serves");
-    assert!(matches!(stated.stage, Stage::Following { .. }));
+    assert_matches!(stated.stage, Stage::Following { .. });
     stated.unreached
 }
 

@@ -5,6 +5,7 @@ use crate::stale_members::membership;
 use crate::support::*;
 use replica::io::{Input, Output};
 use replica::{Config, Need, Notice, Replica};
+use std::assert_matches;
 use wal::{Directory, Disk, File, FreeSpace};
 use zk_types::{Instant, ServerId, Standing};
 
@@ -91,7 +92,7 @@ fn run_in_an_old_shell(server: &mut Replica, disk: &mut MemoryDisk) -> Vec<Notic
 fn a_shell_that_sets_no_seed_is_refused_before_the_disk_is_touched() {
     let (mut disk, now) = (MemoryDisk::default(), Instant::ZERO);
     let refused = Replica::start(Config::new(ServerId(1)), &mut disk, now, wall(now)).err();
-    assert!(matches!(refused, Some(replica::StartError::ZeroSeed)));
+    assert_matches!(refused, Some(replica::StartError::ZeroSeed));
     assert!(disk == MemoryDisk::default());
 }
 

@@ -4,6 +4,7 @@ use crate::support::*;
 use replica::io::Input;
 use replica::io::RestoreError;
 use replica::{Command, Config, MetricValue, Replica, Restoration};
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use wal::Disk;
@@ -61,7 +62,7 @@ fn a_restore_through_any_server_is_one_transaction() {
         ensemble.advance(Duration::from_millis(50));
         let before = ensemble.applied();
         let restored = restore(&mut ensemble, asked, &backup);
-        assert!(matches!(restored, Ok(zxid) if zxid.0 == before.0 + 1));
+        assert_matches!(restored, Ok(zxid) if zxid.0 == before.0 + 1);
         let mut expected = nodes(&backup);
         // The counter of sequential names never goes back.
         expected.get_mut("/").unwrap().2 += 1;

@@ -6,6 +6,7 @@ use crate::reconfig::{add_voter, write};
 use crate::stale_members::membership;
 use crate::support::*;
 use replica::{Need, Notice};
+use std::assert_matches;
 use wal::Wal;
 use zab_core::Role;
 use zk_types::{ServerId, Standing};
@@ -193,7 +194,7 @@ pub(crate) fn a_member_with_writes_of_its_own_keeps_them_if_it_returns_during_an
     ensemble.set_hung(Some(1));
     ensemble.advance(TICK);
     let candidate = ensemble.replica(1).summary().role;
-    assert!(matches!(candidate, Role::LeadingPrepare { epoch: Some(_) }));
+    assert_matches!(candidate, Role::LeadingPrepare { epoch: Some(_) });
     ensemble.set_members(2, membership(&[1, 2, 3], &[]));
     ensemble.start_server(2);
     ensemble.advance(TICK);
@@ -206,7 +207,7 @@ pub(crate) fn a_member_with_writes_of_its_own_keeps_them_if_it_returns_during_an
     ensemble.advance(TICK * 10);
     assert!((0..2).all(|index| ensemble.replica(index).is_serving()));
     let need = ensemble.replica(2).waiting().map(|it| it.need);
-    assert!(matches!(need, Some(Need::History { .. })), "{need:?}");
+    assert_matches!(need, Some(Need::History { .. }));
 
     start_with(&mut ensemble, 2, &[]);
     assert!(ensemble.replica(2).tree().stat("/alone").is_some());

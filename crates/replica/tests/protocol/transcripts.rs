@@ -155,7 +155,7 @@ fn without_numbers(line: &str) -> String {
             rest = after.trim_start_matches(|digit: char| digit.is_ascii_hexdigit());
             continue;
         }
-        let unsigned = rest.strip_prefix('-').unwrap_or(rest);
+        let unsigned = rest.trim_prefix('-');
         let after = unsigned.trim_start_matches(|digit: char| digit.is_ascii_digit());
         if after.len() == unsigned.len() {
             masked.push(first);

@@ -3,6 +3,7 @@
 use crate::reconfig::write;
 use crate::support::*;
 use replica::{Need, Notice, advice};
+use std::assert_matches;
 use std::time::Duration;
 use zk_types::{ServerId, SessionId};
 
@@ -89,10 +90,7 @@ fn a_server_whose_disk_hangs_waits_for_its_disk() {
     assert!(client.is_some(), "the others are a majority");
     ensemble.advance(TICK * 40);
     let (_, _, need) = last_waiting_notice(&mut ensemble, follower);
-    assert!(
-        matches!(need, Need::Disk { hangs } if hangs > TICK * 10),
-        "{need:?}"
-    );
+    assert_matches!(need, Need::Disk { hangs } if hangs > TICK * 10);
     ensemble.set_hung(None);
     ensemble.wait_until_all_serve();
 }

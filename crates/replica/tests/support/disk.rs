@@ -1,7 +1,6 @@
 //! An in-memory disk. `fuzz-targets` and `recording`'s tests include this file too.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use wal::{Disk, DiskOp, File};
 use zk_types::Zxid;
 
@@ -55,9 +54,9 @@ impl FromIterator<(File, Vec<u8>)> for MemoryDisk {
 }
 
 impl Disk for MemoryDisk {
-    type Error = Infallible;
+    type Error = !;
 
-    fn list(&mut self) -> Result<Vec<(File, u64)>, Infallible> {
+    fn list(&mut self) -> Result<Vec<(File, u64)>, !> {
         Ok(self
             .files
             .iter()
@@ -65,7 +64,7 @@ impl Disk for MemoryDisk {
             .collect())
     }
 
-    fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, Infallible> {
+    fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, !> {
         match op {
             DiskOp::Allocate { file, bytes: end }
             | DiskOp::Write {

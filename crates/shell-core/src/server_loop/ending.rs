@@ -120,9 +120,4 @@ impl<I: Io> ServerLoop<I> {
             }
         }
     }
-
-    /// As [`ServerLoop::hang_up`], and returns the shell's I/O.
-    pub fn into_io(self) -> I {
-        self.io
-    }
 }

@@ -49,7 +49,7 @@ pub fn user() -> String {
 
 fn capitalised(name: &str) -> String {
     let mut characters = name.chars();
-    characters.next().map_or_else(String::new, |first| {
-        first.to_uppercase().chain(characters).collect()
-    })
+    characters
+        .next()
+        .map_or_default(|first| first.to_uppercase().chain(characters).collect())
 }

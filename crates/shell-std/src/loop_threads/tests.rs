@@ -3,6 +3,7 @@
 use super::*;
 use crate::FileDisk;
 use crate::server::{RoleWatch, prepare};
+use std::assert_matches;
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::Arc;
@@ -85,10 +86,7 @@ fn a_sync_that_hangs_blocks_no_other_client_and_loses_nothing() {
         drop(stop_guard);
         handles.map(|handle| handle.join().unwrap())
     });
-    assert!(matches!(
-        outcome,
-        [Some(Ok(())), None] | [None, Some(Ok(()))]
-    ));
+    assert_matches!(outcome, [Some(Ok(())), None] | [None, Some(Ok(()))]);
 }
 
 #[test]

@@ -6,6 +6,7 @@ use super::shells::{Owner, Server, Shell};
 use crate::support::settings::TIMEOUT;
 use crate::support::{connect_request, mount_other_data};
 use shell_core::{ServerEvent, ServerFailure};
+use std::assert_matches;
 use std::io::Write;
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
@@ -37,12 +38,12 @@ pub(super) async fn a_server_that_panics_ends_in_order(shell: Shell) {
     let outcome = ends_in_order(shell, Owner::AwaitsFailure, |server, _| {
         server.inspector.inspect(|_| panic!("on purpose"));
     });
-    assert!(matches!(outcome.await, Err(ServerFailure::Panicked)));
+    assert_matches!(outcome.await, Err(ServerFailure::Panicked));
 }
 
 pub(super) async fn a_server_that_loses_its_runtime_ends_in_order(shell: Shell) {
     let outcome = ends_in_order(shell, Owner::DropsRuntime, |_, _| {}).await;
-    assert!(matches!(outcome, Ok(()) | Err(ServerFailure::RuntimeGone)));
+    assert_matches!(outcome, Ok(()) | Err(ServerFailure::RuntimeGone));
 }
 
 pub(super) async fn a_sink_that_keeps_panicking_ends_only_its_server(shell: Shell) {
@@ -58,7 +59,7 @@ pub(super) async fn a_sink_that_keeps_panicking_ends_only_its_server(shell: Shel
         .inspector
         .report(ServerEvent::NotRecorded(String::new()));
     assert_eq!(server.next_role(), Role::Looking);
-    assert!(matches!(server.failure(), ServerFailure::Panicked));
+    assert_matches!(server.failure(), ServerFailure::Panicked);
     drop(lock(home.path()).unwrap());
 }
 
@@ -89,7 +90,7 @@ async fn ends_in_order(
     if owner != Owner::DropsRuntime {
         server.wait_for_executor().await;
     }
-    assert!(matches!(lock(&data), Err(DirectoryError::InUse(_))));
+    assert_matches!(lock(&data), Err(DirectoryError::InUse(_)));
     assert!(server.outcome.try_recv().is_err());
 
     drop(release);

@@ -7,6 +7,7 @@ use crate::support::{
 };
 use replica::{FileUpdate, ReconfigRules};
 use shell_core::{PeerListen, ServerEvent, ServerSettings};
+use std::assert_matches;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::sync::{Arc, mpsc};
@@ -151,7 +152,7 @@ pub(super) async fn a_directory_or_port_in_use_is_refused_until_its_server_has_s
     };
     let server = shell.serve(on_the_port(&home));
     let again = DataDirectories::open(home.path(), home.path(), WhenMissing::Create);
-    assert!(matches!(again, Err(DirectoryError::InUse(_))));
+    assert_matches!(again, Err(DirectoryError::InUse(_)));
     let refused = shell.start(on_the_port(&other)).unwrap_err().to_string();
     assert!(refused.contains("in use by another process"), "{refused}");
     server.stop();

@@ -94,7 +94,6 @@ impl<M: Checkable> Cluster<M> {
             let is_obscured = is_applied && host.reach.last_cancelled > Some(id);
             let is_contradicted = host.get().is_some_and(|it| it.is_contradicted());
             (is_stopped || is_cancelled || is_obscured || is_contradicted)
-                .then_some(())
                 .ok_or_else(|| format!("exactly once: node {node} gave up request {number}"))
         } else if matches!(
             error,

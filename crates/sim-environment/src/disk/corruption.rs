@@ -85,8 +85,7 @@ impl SimDisk {
     pub fn records(&self, me: ServerId) -> Vec<Record> {
         let mut copy = self.clone();
         copy.stop_faults();
-        copy.recover(me)
-            .map_or_else(Vec::new, |(_, found)| found.records)
+        copy.recover(me).map_or_default(|(_, found)| found.records)
     }
 
     fn recover(mut self, me: ServerId) -> Option<(Wal, Recovered)> {

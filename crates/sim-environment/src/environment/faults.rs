@@ -163,7 +163,7 @@ impl Environment {
     fn cut_power(&mut self, machine: usize) {
         let process = self.machines[machine].process.take();
         self.stopped.extend(process.is_some().then_some(machine));
-        let interrupted = process.map_or_else(Vec::new, |it| it.disk_queues.interrupted());
+        let interrupted = process.map_or_default(|it| it.disk_queues.interrupted());
         let survival = self
             .rng
             .pick(&[Survival::Lost, Survival::Mixed, Survival::Torn]);

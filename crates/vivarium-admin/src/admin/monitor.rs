@@ -54,7 +54,7 @@ fn distribution(name: &str, summary: &Distribution, put: &mut dyn FnMut(String, 
     for (permille, number) in &summary.permilles {
         // Apache's names are `p50`, `p99` and `p999`.
         let percentile = permille.to_string();
-        let percentile = percentile.strip_suffix('0').unwrap_or(&percentile);
+        let percentile = percentile.trim_suffix('0');
         put(format!("p{percentile}_{name}"), (*number).into());
     }
 }

@@ -9,7 +9,6 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use std::convert::Infallible;
 use std::io;
 use std::time::Duration;
 use tokio::io::{AsyncWriteExt, copy, sink};
@@ -35,7 +34,7 @@ pub(super) async fn serve(
     service: Service,
 ) -> io::Result<()> {
     let service =
-        service_fn(move |request| service(request).map(|response| Ok::<_, Infallible>(response.0)));
+        service_fn(move |request| service(request).map(|response| Ok::<_, !>(response.0)));
     let mut connection = Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(idle)

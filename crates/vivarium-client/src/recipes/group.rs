@@ -103,7 +103,7 @@ fn members(cache: &CachedTree, group: &str) -> Result<Vec<Member>, Error> {
     let members = nodes.filter_map(|(path, node)| {
         let (_, name) = path.rsplit_once('/').filter(|_| path != group)?;
         Some(Member {
-            name: name.strip_suffix(SUFFIX).unwrap_or(name).to_owned(),
+            name: name.trim_suffix(SUFFIX).to_owned(),
             data: node.data,
         })
     });

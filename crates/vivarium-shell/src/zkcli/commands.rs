@@ -253,13 +253,14 @@ pub fn find(name: &str) -> Option<&'static Spec> {
 }
 
 fn suggestion(nearest: Option<&'static str>) -> String {
-    nearest.map_or_else(String::new, |nearest| format!("; did you mean {nearest}?"))
+    nearest.map_or_default(|nearest| format!("; did you mean {nearest}?"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::zkcli::words;
+    use std::assert_matches;
 
     fn parse(line: &str) -> Result<Call, CallError> {
         Call::parse(&words::split(line)).map(|call| call.unwrap())
@@ -284,7 +285,7 @@ mod tests {
             assert_eq!(call.arguments, ["/a", "x"], "{line}");
         }
         let error = parse("set /a -value").unwrap_err();
-        assert!(matches!(error, CallError::Flag { .. }), "{error}");
+        assert_matches!(error, CallError::Flag { .. }, "{error}");
         let call = parse("reconfig -remove 1 -v 1 -remove=2 -v 2").unwrap();
         assert_eq!(call.option("remove"), Some("1,2"));
         assert_eq!(call.option("v"), Some("2"));
@@ -314,7 +315,7 @@ mod tests {
     fn misuse_shows_the_usage() {
         for line in ["ls", "ls / /", "set /a", "delete -v", "create -t"] {
             let error = parse(line).unwrap_err();
-            assert!(matches!(error, CallError::Usage { .. }), "{line}: {error}");
+            assert_matches!(error, CallError::Usage { .. }, "{line}: {error}");
         }
         assert_eq!(
             parse("stat -x /").unwrap_err().to_string(),

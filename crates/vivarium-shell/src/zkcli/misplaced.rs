@@ -27,7 +27,7 @@ pub(super) fn check(words: &[String]) -> Result<(), Failure> {
             let value = flag
                 .get_value_names()
                 .filter(|_| flag.get_action().takes_values());
-            let value = value.map_or_else(String::new, |names| format!(" {}", names[0]));
+            let value = value.map_or_default(|names| format!(" {}", names[0]));
             return Err(Failure::Sentence(format!(
                 "{option} must come before the command: vivarium shell {option}{value} {name} ..."
             )));

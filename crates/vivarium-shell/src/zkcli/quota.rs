@@ -73,7 +73,7 @@ pub(crate) async fn set(handles: &Handles, call: &Call) -> Result<Answer, Failur
         create_with_parents(client, &stats_node(path), "count=0,bytes=0").await?;
     }
     let usage = read_limits(client, &stats_node(path)).await?;
-    let remark = usage.map_or_else(String::new, |usage| limits.warning(usage));
+    let remark = usage.map_or_default(|usage| limits.warning(usage));
     Ok(Answer {
         remark,
         ..Answer::done()

@@ -5,6 +5,7 @@ use crate::{DiskOp, File, FreeSpace, MemoryDisk, RecoveryError, Unread};
 use alloc::string::ToString;
 use alloc::vec;
 use alloc::vec::Vec;
+use core::assert_matches;
 
 type Contents = (Option<Vec<u8>>, Vec<Vec<u8>>);
 
@@ -344,6 +345,6 @@ fn a_log_and_a_server_refuse_each_others_files() {
     let mut disk = log.into_disk();
     assert_eq!(Wal::claim(&mut disk, server.me), Ok(false));
     let refused = Wal::recover(server, &mut disk, 1, &mut Unread);
-    assert!(matches!(refused, Err(RecoveryError::OtherServer { .. })));
+    assert_matches!(refused, Err(RecoveryError::OtherServer { .. }));
     assert_eq!(open(disk).1.1, [b"mine"]);
 }

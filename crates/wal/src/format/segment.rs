@@ -107,6 +107,7 @@ fn try_read(bytes: &[u8]) -> Option<(u32, SegmentHeader)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use core::assert_matches;
 
     fn header() -> SegmentHeader {
         SegmentHeader {
@@ -127,7 +128,7 @@ mod tests {
         assert_eq!(read.encode(), bytes);
         for (generation, storage_id) in [(8, 77), (9, 78)] {
             let other = SegmentHeader::read(&bytes, generation, storage_id);
-            assert!(matches!(other, HeaderRead::None));
+            assert_matches!(other, HeaderRead::None);
         }
     }
 
@@ -139,7 +140,7 @@ mod tests {
             let sum = crc32fast::hash(&bytes[..HEADER_BYTES - 4]);
             bytes[HEADER_BYTES - 4..].copy_from_slice(&sum.to_be_bytes());
             let read = SegmentHeader::read(&bytes, 9, 77);
-            assert!(matches!(read, HeaderRead::None), "byte {at}");
+            assert_matches!(read, HeaderRead::None, "byte {at}");
         }
     }
 
@@ -150,6 +151,6 @@ mod tests {
         let sum = crc32fast::hash(&bytes[..HEADER_BYTES - 4]);
         bytes[HEADER_BYTES - 4..].copy_from_slice(&sum.to_be_bytes());
         let read = SegmentHeader::read(&bytes, 9, 77);
-        assert!(matches!(read, HeaderRead::UnknownVersion(found) if found == VERSION + 1));
+        assert_matches!(read, HeaderRead::UnknownVersion(found) if found == VERSION + 1);
     }
 }

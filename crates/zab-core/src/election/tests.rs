@@ -4,6 +4,7 @@
 use super::*;
 use crate::quorum::QuorumRule;
 use PeerState::{Following, Leading, Looking};
+use core::assert_matches;
 use std::vec::Vec;
 use zk_types::{Epoch, Zxid};
 
@@ -100,7 +101,7 @@ fn any_order_of_messages_ends_with_the_best_vote() {
         }
         for server in &all {
             assert_eq!(server.vote(), Some(owns[1]));
-            assert!(matches!(verdict(server, 3), Verdict::Decided { vote, .. } if vote == owns[1]));
+            assert_matches!(verdict(server, 3), Verdict::Decided { vote, .. } if vote == owns[1]);
         }
     }
 }
@@ -112,10 +113,8 @@ fn a_quorum_waits_for_other_voters_unless_they_are_unreachable() {
     server.receive(3, Looking, 1, best);
     assert_eq!(verdict(&server, 3), Verdict::Leaning(best));
     let crashed = [ServerId(1)].into_iter().collect();
-    assert!(matches!(
-        verdict_without(&server, 3, crashed),
-        Verdict::Decided { vote, .. } if vote == best
-    ));
+    assert_matches!(verdict_without(&server, 3, crashed),
+        Verdict::Decided { vote, .. } if vote == best);
 }
 
 #[test]
@@ -127,10 +126,8 @@ fn votes_of_followers_do_not_elect_a_vanished_leader() {
     }
     assert_eq!(verdict(&server, 5), Verdict::Open);
     server.receive(3, Leading, 9, crashed);
-    assert!(matches!(
-        verdict(&server, 5),
-        Verdict::Decided { vote, round: 9, .. } if vote == crashed
-    ));
+    assert_matches!(verdict(&server, 5),
+        Verdict::Decided { vote, round: 9, .. } if vote == crashed);
 }
 
 #[test]
@@ -203,7 +200,7 @@ fn followers_count_only_in_the_same_round() {
     me.receive(1, Following, 2, own);
     assert_eq!(verdict(&me, 3), Verdict::Open);
     me.receive(1, Following, 1, own);
-    assert!(matches!(verdict(&me, 3), Verdict::Decided { vote, .. } if vote == own));
+    assert_matches!(verdict(&me, 3), Verdict::Decided { vote, .. } if vote == own);
 }
 
 #[test]
@@ -215,7 +212,7 @@ fn an_amnesiac_server_follows_an_existing_leader() {
     assert_eq!(verdict(&server, 3), Verdict::Open);
     server.receive(2, Leading, 8, leader);
     server.receive(3, Following, 8, leader);
-    assert!(matches!(verdict(&server, 3), Verdict::Decided { vote, .. } if vote == leader));
+    assert_matches!(verdict(&server, 3), Verdict::Decided { vote, .. } if vote == leader);
 }
 
 #[test]
@@ -281,7 +278,7 @@ fn the_decision_waits_for_the_candidates_own_notification() {
     server.receive(3, Looking, 1, best);
     assert_eq!(verdict(&server, 5), Verdict::Leaning(best));
     server.receive(3, Leading, 1, best);
-    assert!(matches!(verdict(&server, 5), Verdict::Decided { vote, .. } if vote == best));
+    assert_matches!(verdict(&server, 5), Verdict::Decided { vote, .. } if vote == best);
 }
 
 #[test]

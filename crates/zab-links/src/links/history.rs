@@ -158,7 +158,7 @@ impl Links {
 }
 
 fn encode(outline: Option<Outline>) -> Vec<u8> {
-    outline.map_or_else(Vec::new, |outline| {
+    outline.map_or_default(|outline| {
         postcard::to_vec(&outline).expect("writing to a vector cannot fail")
     })
 }

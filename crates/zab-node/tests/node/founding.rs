@@ -3,6 +3,7 @@
 use crate::network::{Network, Numbers};
 use crate::single::{run, settings, start, submit};
 use sim_environment::SimDisk;
+use std::assert_matches;
 use std::time::Duration;
 use zab_node::{Disk, DiskOp, Instant, Node, ServerId, Settings, StartError, found};
 
@@ -34,7 +35,7 @@ fn a_used_disk_is_not_founded_again() {
         run(&mut node, &mut disk);
         let files = disk.list().unwrap();
         let result = found(&settings(voters), &mut disk);
-        assert!(matches!(result, Err(StartError::AlreadyUsed)));
+        assert_matches!(result, Err(StartError::AlreadyUsed));
         assert_eq!(disk.list().unwrap(), files);
     }
 }

@@ -4,6 +4,7 @@
 use crate::network::Network;
 use auth::{Password, PeerAuthRules};
 use quorum_proto::PeerFrame;
+use std::assert_matches;
 use std::time::Duration;
 use zab_core::{ChaCha8Rng, Ensemble, History, Membership, Recovered, SeedableRng, Settings, Zab};
 use zab_node::links::{AddressBook, DataSize, Effect, Links};
@@ -345,7 +346,7 @@ fn a_link_that_has_lasted_for_two_seconds_was_not_refused() {
     server.links.on_closed(server.now, link);
     server.connect();
     let need = server.waiting(None).need;
-    assert!(matches!(need, Need::Handshake { .. }), "{need:?}");
+    assert_matches!(need, Need::Handshake { .. });
     server.assert_from(secs(2), is_unreachable);
 }
 

@@ -2,6 +2,7 @@
 
 use crate::map::{Command, Map};
 use crate::single::{Rounds, settings};
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use zab_node::{
@@ -118,9 +119,7 @@ fn an_old_shell_leaves_returned_files_alone_and_ends_with_the_reason() {
     let (mut shell, mut whole) = started_without_a_log();
     shell.disks.insert(1, whole.clone());
     shell.run_for(20);
-    assert!(
-        matches!(&shell.errors[..], [error] if error.starts_with("this node's files have changed"))
-    );
+    assert_matches!(&shell.errors[..], [error] if error.starts_with("this node's files have changed"));
     let disk = shell.disks.get_mut(&1).unwrap();
     assert_eq!(disk.list().unwrap(), whole.list().unwrap());
     for (file, _) in whole.list().unwrap() {

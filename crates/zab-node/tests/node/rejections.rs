@@ -4,6 +4,7 @@ use crate::network::{Network, Numbers};
 use crate::notices::{serving, with_foreign_disk};
 use crate::single::{address, settings};
 use auth::PeerAuthRules;
+use std::assert_matches;
 use zab_core::{ChaCha8Rng, Conflict, Ensemble, History, Membership, Recovered, SeedableRng, Zab};
 use zab_node::links::{Effect, Links, Rejection};
 use zab_node::{Input, Instant, Node, Notice, Output, PeerPort, ServerId, accepted_link};
@@ -41,11 +42,9 @@ fn a_node_says_why_it_rejects_a_peer() {
     }
 
     let why = rejection(with_foreign_disk());
-    assert!(
-        matches!(&why, Rejection::OtherHistory { server: ServerId(1), conflict: Conflict::Foreign,
-            theirs, own, .. } if theirs != own),
-        "{why}"
-    );
+    assert_matches!(&why, Rejection::OtherHistory { server: ServerId(1), conflict: Conflict::Foreign,
+            theirs, own, .. } if theirs != own,
+        "{why}");
 
     let mut network = Network::default();
     network.start(2, |_| ());
@@ -54,10 +53,8 @@ fn a_node_says_why_it_rejects_a_peer() {
     });
     let why = rejection(network);
     let text = "server 1 expects server 3 at this address, and this is server 2";
-    assert!(
-        matches!(&why, Rejection::Other(it) if it.starts_with(text) && !it.contains("myid")),
-        "{why}"
-    );
+    assert_matches!(&why, Rejection::Other(it) if it.starts_with(text) && !it.contains("myid"),
+        "{why}");
 }
 
 /// What node 1 of a cluster with data first sends to the election port of node 2.
@@ -134,28 +131,22 @@ fn a_server_rejects_an_observers_vote_and_a_peer_from_before_it_ran_alone() {
         None
     );
     let why = rejection_by_a_server("server.1=node1:1:2:observer\n", History::default());
-    assert!(
-        matches!(
-            why,
-            Some(Rejection::NotAVoter {
-                server: ServerId(1),
-                ..
-            })
-        ),
-        "{why:?}"
+    assert_matches!(
+        why,
+        Some(Rejection::NotAVoter {
+            server: ServerId(1),
+            ..
+        })
     );
 
     let mut alone = History::default();
     alone.begin_standalone(Some(ServerId(2)), zab_node::Zxid::ZERO);
     let why = rejection_by_a_server("", alone);
-    assert!(
-        matches!(
-            why,
-            Some(Rejection::FormerPeer {
-                server: ServerId(1),
-                ..
-            })
-        ),
-        "{why:?}"
+    assert_matches!(
+        why,
+        Some(Rejection::FormerPeer {
+            server: ServerId(1),
+            ..
+        })
     );
 }

@@ -2,6 +2,7 @@
 
 use super::hex;
 use crate::*;
+use core::assert_matches;
 use std::format;
 use std::vec;
 use std::vec::Vec;
@@ -96,7 +97,7 @@ fn a_short_record_is_a_marshalling_error_and_a_short_auth_packet_ends_the_connec
     }
     for opcode in [OpCode::Auth, OpCode::Sasl] {
         let error = decode(opcode, &[0, 0, 0]).unwrap_err();
-        assert!(matches!(error, RequestError::Auth(_)), "{opcode:?}");
+        assert_matches!(error, RequestError::Auth(_), "{opcode:?}");
         assert_eq!(error.code(), None);
     }
 }

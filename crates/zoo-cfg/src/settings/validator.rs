@@ -170,7 +170,7 @@ impl Validator {
 fn decode(value: &str) -> Option<i64> {
     let (sign, digits) = match value.strip_prefix('-') {
         Some(digits) => ("-", digits),
-        None => ("", value.strip_prefix('+').unwrap_or(value)),
+        None => ("", value.trim_prefix('+')),
     };
     let hexadecimal = ["0x", "0X", "#"]
         .iter()

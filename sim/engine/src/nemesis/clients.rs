@@ -113,7 +113,7 @@ pub(super) fn check(fault: &Fault, settings: &Settings) -> Possible {
         }
         _ => true,
     };
-    exists.then_some(()).ok_or("there are no such clients")
+    exists.ok_or("there are no such clients")
 }
 
 pub(super) fn apply(

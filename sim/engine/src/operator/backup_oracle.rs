@@ -316,7 +316,7 @@ impl RestorePlan {
     /// Whether `path` is an ancestor of the subtree, or the child that raises an ancestor's
     /// counter.
     fn is_ancestor_write(&self, path: &str) -> bool {
-        is_within(&self.target, path.strip_suffix("/restored").unwrap_or(path))
+        is_within(&self.target, path.trim_suffix("/restored"))
     }
 
     fn commits(&self, ledger: &Ledger) -> Commits {

@@ -10,7 +10,6 @@ use sim_oracles::ledger::Ledger;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
-use std::convert::Infallible;
 use wal::{Directory, Disk, DiskOp, File};
 use zk_types::{Record, RecordBody, WallTime, Zxid};
 use znode_tree::TreeConfig;
@@ -73,7 +72,7 @@ impl Operator {
         let mut file = Vec::new();
         let Ok(_) = past.state.write_snapshot(&mut |part| {
             file.extend(part);
-            Ok::<_, Infallible>(())
+            Ok::<_, !>(())
         });
         let backup =
             StoredState::read_snapshot(&file, config).map_err(|_| violation("is unreadable"))?;

@@ -69,7 +69,7 @@ impl<'a> Response<'a> {
             authzid,
         } = self;
         let hash = self.hash(password, "AUTHENTICATE");
-        let authzid = authzid.map_or_else(String::new, |id| format!(",authzid=\"{id}\""));
+        let authzid = authzid.map_or_default(|id| format!(",authzid=\"{id}\""));
         let token = format!(
             "username=\"{user}\",realm=\"{realm}\",nonce=\"{nonce}\",nc={count},cnonce=\"{cnonce}\",\
              digest-uri=\"{uri}\",response={hash},qop=auth{authzid}"

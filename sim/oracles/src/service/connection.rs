@@ -463,7 +463,7 @@ impl Connection {
     pub(super) fn violation(&self, rule: Rule, what: &str) -> Violation {
         let session = self
             .session()
-            .map_or_else(String::new, |id| format!(", session {id:#x}"));
+            .map_or_default(|id| format!(", session {id:#x}"));
         let what = format!(
             "{what} (client {}, connected at {} ms{session})",
             self.ip,

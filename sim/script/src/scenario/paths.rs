@@ -108,7 +108,7 @@ fn shown_by(line: &ExpectedLine) -> Vec<String> {
         return Vec::from_iter(line.event_path().map(str::to_owned));
     };
     let (_, request) = first_word(request);
-    let operations = parts(request.strip_prefix("reads ").unwrap_or(request));
+    let operations = parts(request.trim_prefix("reads "));
     let mut paths = Vec::new();
     for (index, reply) in parts(reply).into_iter().enumerate() {
         paths.extend(reply.strip_prefix("created ").map(str::to_owned));

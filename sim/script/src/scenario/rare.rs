@@ -82,7 +82,7 @@ pub(super) fn print(request: &ClientRequest) -> Option<String> {
             names_max,
             after,
         } => {
-            let after = after.as_ref().map_or_else(String::new, |end| {
+            let after = after.as_ref().map_or_default(|end| {
                 format!(" after {} at {}", Quoted(end.name.as_bytes()), end.zxid)
             });
             format!("page {} {names_max}{after}", print_path(path))

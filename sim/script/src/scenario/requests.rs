@@ -268,7 +268,7 @@ pub(super) fn read_version(words: &mut Words) -> Parsed<Option<i32>> {
 }
 
 pub(super) fn print_version(version: Option<i32>) -> String {
-    version.map_or_else(String::new, |version| format!(" version {version}"))
+    version.map_or_default(|version| format!(" version {version}"))
 }
 
 fn read_watch(words: &mut Words) -> Option<Watcher> {

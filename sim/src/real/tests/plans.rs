@@ -4,6 +4,7 @@ use crate::real::{Direction, Operation, Plan};
 use sim_environment::Port;
 use sim_script::names::Machine;
 use sim_script::scenario::Scenario;
+use std::assert_matches;
 
 fn plan(lines: &str, slower: u64) -> Result<Plan, Vec<String>> {
     let text = format!("ensemble 3 servers 2 clients\n{lines}\nfaults end at 9s\n");
@@ -56,14 +57,14 @@ fn a_crash_is_a_kill_and_a_power_loss_is_milder() {
 #[test]
 fn a_request_cannot_outrun_a_fault_of_the_same_instant() {
     let lines = "at 1s: point c1 at s1\nat 1s: c1 sync /\nat 1s: isolate s1 for 2s";
-    assert!(matches!(
+    assert_matches!(
         operations(lines)[..],
         [
             Operation::Block { .. },
             Operation::Point { .. },
             Operation::Ask { .. }
         ]
-    ));
+    );
 }
 
 #[test]

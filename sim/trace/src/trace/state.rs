@@ -95,7 +95,7 @@ impl State {
         let old = before.map(State::rows).unwrap_or_default();
         let value = |name: &str| {
             let found = old.iter().find(|(known, _)| *known == name);
-            found.map_or_else(String::new, |(_, value)| value.clone())
+            found.map_or_default(|(_, value)| value.clone())
         };
         self.rows()
             .into_iter()
@@ -137,7 +137,7 @@ impl ServerState {
     }
 
     fn rows(&self) -> Vec<(&'static str, String)> {
-        let vote = self.vote.map_or_else(String::new, |(epoch, zxid, server)| {
+        let vote = self.vote.map_or_default(|(epoch, zxid, server)| {
             format!("s{server} at {} (epoch {epoch})", zxid_name(zxid))
         });
         vec![
@@ -190,7 +190,7 @@ impl ServerState {
 
 impl ClientState {
     fn rows(&self) -> Vec<(&'static str, String)> {
-        let server = self.server.map_or_else(String::new, server_name);
+        let server = self.server.map_or_default(server_name);
         vec![
             ("connection", self.connection.clone()),
             ("server", server),

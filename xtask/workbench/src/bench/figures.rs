@@ -123,7 +123,7 @@ pub(super) fn rounded(value: f64) -> String {
         format!("{value:.1}")
     } else {
         let digits = format!("{value:.2}");
-        digits.strip_suffix('0').unwrap_or(&digits).to_owned()
+        digits.trim_suffix('0').to_owned()
     }
 }
 

@@ -77,7 +77,7 @@ fn all_results(report: &Report) -> String {
 fn metric_line(name: &str, row: &Row, metric: Metric, products: &BTreeSet<Product>) -> String {
     let medians = products.iter().map(|product| {
         let spread = row.results.spread(*product, metric);
-        spread.map_or_else(String::new, |spread| metric.show(spread.median))
+        spread.map_or_default(|spread| metric.show(spread.median))
     });
     let column = |cell: fn(&Verdict) -> String| {
         let verdicts = row.verdicts.iter().filter(|it| it.metric == metric);

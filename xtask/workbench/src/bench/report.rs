@@ -59,7 +59,7 @@ impl Row {
     /// The median and the range.
     pub(super) fn cell(&self, product: Product, metric: Metric) -> String {
         let spread = self.results.spread(product, metric);
-        spread.map_or_else(String::new, |it| metric.show(it.median) + &it.range())
+        spread.map_or_default(|it| metric.show(it.median) + &it.range())
     }
 
     /// A line for each missed goal and each regression.

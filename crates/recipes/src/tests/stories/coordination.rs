@@ -1,6 +1,7 @@
 //! Locks, semaphores, barriers and group members.
 
 use super::*;
+use core::assert_matches;
 
 stories!(
     a_lock_is_taken_in_turn,
@@ -73,7 +74,7 @@ fn a_lock_waits_for_a_holder_that_it_may_not_read(plan: Plan) -> Run<Contender> 
     assert!(run.settle().is_blocked());
     assert_eq!(run.server.watched(), ["/lock"]);
     run.server.remove(FIRST);
-    assert!(matches!(run.settle().standing(), Standing::Held { .. }));
+    assert_matches!(run.settle().standing(), Standing::Held { .. });
     run
 }
 

@@ -1,6 +1,7 @@
 //! What a node does about elections, load and bad disks.
 
 use super::*;
+use std::assert_matches;
 use wal::{Directory, FreeSpace};
 
 /// Seeds that give the default settings.
@@ -45,10 +46,10 @@ fn a_command_that_a_snapshot_covers_is_not_sent_again() {
         buy_later(&mut cluster, leader);
     }
     assert_eq!(cluster.settle().sold, 51);
-    assert!(matches!(
+    assert_matches!(
         cluster.outcome(id),
         Outcome::Applied(1) | Outcome::Failed(RequestError::ReplyLost)
-    ));
+    );
 }
 
 fn buy_later(cluster: &mut Cluster<Tickets>, node: usize) {
@@ -63,7 +64,7 @@ fn outage(seed: u64, end: fn(&mut Cluster<Tickets>, usize)) -> Micros {
     let (leader, start) = (cluster.leader().unwrap(), cluster.environment.now());
     end(&mut cluster, leader);
     let id = cluster.submit_once((leader + 1) % 3, Buy);
-    assert!(matches!(finish(&mut cluster, id), Outcome::Applied(_)));
+    assert_matches!(finish(&mut cluster, id), Outcome::Applied(_));
     cluster.environment.now() - start
 }
 

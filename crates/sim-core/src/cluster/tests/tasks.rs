@@ -3,6 +3,7 @@
 use super::*;
 use crate::Handles;
 use futures::future::join_all;
+use std::assert_matches;
 use std::cell::RefCell;
 use std::future::pending;
 use std::rc::Rc;
@@ -47,10 +48,10 @@ fn a_handle_does_all_that_it_does_in_production() {
         node.add_member(ServerId(3), address(3)).await.unwrap();
         // If that node leads, its answer may be lost.
         let removed = node.remove_member(ServerId(2)).await;
-        assert!(matches!(
+        assert_matches!(
             removed,
             Ok(()) | Err(Error::Request(RequestError::OutcomeUnknown))
-        ));
+        );
         let mut status = node.status();
         let members = [0, 1, 3].map(|it| (server_id(it), address(it)));
         let members: zab_driver::Members = members.into_iter().collect();
@@ -116,7 +117,7 @@ fn a_handle_fails_for_good_when_its_node_crashes() {
         let first = nodes.all();
         for node in [1, 0, 0] {
             let result = first[node].submit(Buy).await;
-            assert!(matches!(result, Err(Error::Stopped(StopReason::Killed))));
+            assert_matches!(result, Err(Error::Stopped(StopReason::Killed)));
         }
         sleep(ms(1_000)).await;
         assert!(first[0].read(|_| ()).await.is_err());

@@ -1,6 +1,7 @@
 //! The guide's table of upgrades: each row, and the changes that it rules out.
 
 use super::*;
+use std::assert_matches;
 use std::error::Error;
 use zab_node::Snapshot;
 
@@ -47,7 +48,7 @@ fn begin<M: Checkable + 'static>(command: M::Command) -> Cluster<M> {
     let id = cluster.submit_once(2, command);
     // Long enough for the nodes to compare their states.
     cluster.run_for(ms(4_000));
-    assert!(matches!(cluster.outcome(id), Outcome::Applied(_)));
+    assert_matches!(cluster.outcome(id), Outcome::Applied(_));
     cluster
 }
 

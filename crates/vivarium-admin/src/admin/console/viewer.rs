@@ -74,7 +74,7 @@ impl Viewer {
     /// this ignores `skipACL`.
     pub(super) fn check(self, tree: &Tree, path: &str) -> Result<(), ErrorCode> {
         let acl = tree.acl_of(path).ok_or(ErrorCode::NoNode)?;
-        self.may_read(acl).then_some(()).ok_or(ErrorCode::NoAuth)
+        self.may_read(acl).ok_or(ErrorCode::NoAuth)
     }
 
     pub(super) fn may_read(self, acl: &AccessList) -> bool {

@@ -7,6 +7,7 @@ use crate::io::Output;
 use crate::quorum::QuorumRule;
 use crate::settings::{Ensemble, Settings};
 use crate::tests::select;
+use core::assert_matches;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use std::vec::Vec;
@@ -91,7 +92,7 @@ fn newleader_follows_the_plan_and_live_records_follow_it() {
     write(&mut cx, 3);
     learner.replicate(&mut cx, Instant::ZERO, E);
     let live = sent(&mut cx);
-    assert!(matches!(&live[..], [Message::Proposal { record }] if record.zxid == z(3)));
+    assert_matches!(&live[..], [Message::Proposal { record }] if record.zxid == z(3));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 use super::*;
 use crate::message::{Notification, PeerState};
+use core::assert_matches;
 use xxhash_rust::xxh3::xxh3_64;
 use zk_types::{Membership, SnapshotId, SnapshotMeta};
 
@@ -145,10 +146,7 @@ fn only_a_new_promise_of_an_eligible_voter_counts() {
         );
         assert_eq!(machine.writes, usize::from(is_written));
         let messages = machine.messages();
-        assert!(
-            matches!(&messages[..], [Message::AckEpoch { counted, .. }] if *counted == is_counted),
-            "{messages:?}"
-        );
+        assert_matches!(&messages[..], [Message::AckEpoch { counted, .. }] if *counted == is_counted);
     }
 }
 
@@ -376,10 +374,7 @@ fn snapshot_chunks_are_prefetched_and_installed_when_complete() {
         let mut copy = machine.clone();
         copy.step(ended);
         let messages = copy.messages();
-        assert!(
-            matches!(&messages[..], [Message::SnapDone { segments, .. }] if segments.last() == last),
-            "{messages:?}"
-        );
+        assert_matches!(&messages[..], [Message::SnapDone { segments, .. }] if segments.last() == last);
     }
 }
 

@@ -4,6 +4,7 @@
 
 use super::*;
 use crate::interface::Role;
+use core::assert_matches;
 use core::num::NonZeroUsize;
 use zk_types::{Membership, SnapshotId, SnapshotMeta};
 
@@ -188,7 +189,7 @@ fn a_learner_with_a_later_promise_forces_a_new_epoch() {
     for machine in [&mut locked_out, &mut again] {
         machine.now = Instant::from_millis(1000 + 499);
         machine.step(Input::Timeout);
-        assert!(matches!(machine.zab.summary().role, Role::Leading { .. }));
+        assert_matches!(machine.zab.summary().role, Role::Leading { .. });
         machine.wait(Duration::from_millis(1));
         machine.step(Input::Timeout);
         assert!(!matches!(machine.zab.summary().role, Role::Leading { .. }));
@@ -207,10 +208,7 @@ fn one_false_promise_does_not_exhaust_the_epochs() {
     machine.take_outputs();
     send_info(&mut machine, 2, promise(2, Standing::Member));
     let sent = machine.messages();
-    assert!(
-        matches!(&sent[..], [Message::LeaderInfo { epoch }] if (EPOCH.0 + 1..1 << 21).contains(&epoch.0)),
-        "{sent:?}"
-    );
+    assert_matches!(&sent[..], [Message::LeaderInfo { epoch }] if (EPOCH.0 + 1..1 << 21).contains(&epoch.0));
 }
 
 /// Observer 4, which is connected to an observer master, is promoted while voter 3 is down.

@@ -4,6 +4,7 @@ use super::at_leader::{EPOCH, connect, leading, link, send_info};
 use super::masters::sent;
 use super::*;
 use crate::interface::{DiskMark, Role};
+use core::assert_matches;
 use std::format;
 use std::string::String;
 use zk_types::Membership;
@@ -144,10 +145,10 @@ fn an_observer_is_sent_what_is_committed_and_commits_nothing() {
     let mut machine = leading();
     send_info(&mut machine, 4, FRESH);
     confirm_term(&mut machine);
-    assert!(matches!(
+    assert_matches!(
         sent(&mut machine, link(4))[..],
         [Message::LeaderInfo { epoch: EPOCH }, Message::Ping { .. }]
-    ));
+    );
     machine.recv(link(4), ack_epoch());
     let plan = [z(1, 0), z(1, 1), z(2, 0)];
     assert_eq!(zxids(&sent(&mut machine, link(4))), plan);
@@ -173,10 +174,10 @@ fn a_promotion_does_not_replace_the_confirmation_of_an_empty_observer() {
     machine.recv(link(2), Message::Ack { zxid: z(2, 1) });
     assert!(machine.zab.cx.votes(ServerId(4)));
     confirm_term(&mut machine);
-    assert!(matches!(
+    assert_matches!(
         sent(&mut machine, link(4))[..],
         [Message::LeaderInfo { epoch: EPOCH }, Message::Ping { .. }]
-    ));
+    );
 }
 
 #[test]

@@ -5,6 +5,7 @@ use super::*;
 use crate::interface::Role;
 use crate::io::Note;
 use crate::message::{Notification, PeerState, Vote};
+use core::assert_matches;
 
 pub(super) fn votes(state: PeerState, round: u64, leader: u64) -> Notification {
     Notification {
@@ -240,7 +241,7 @@ fn looking_voters_are_notified_of_the_new_leader_unless_connected() {
         send_info(&mut machine, 2, promise(1, Standing::Member));
         send_ack_epoch(&mut machine, 2);
         machine.recv(link(2), Message::Ack { zxid: z(2, 0) });
-        assert!(matches!(machine.role(), Role::Leading { .. }));
+        assert_matches!(machine.role(), Role::Leading { .. });
         assert_eq!(notified(&mut machine), usize::from(!connects));
     }
 }

@@ -4,6 +4,7 @@ use super::at_leader::{leading, link, send_info};
 use super::*;
 use crate::interface::Role;
 use crate::io::Note;
+use core::assert_matches;
 
 /// Advances to `until`, while the learners in `answering` answer every ping.
 fn advance(machine: &mut Machine, until: Instant, answering: &[u64]) {
@@ -64,12 +65,12 @@ fn a_leader_steps_down_if_its_own_write_exceeds_three_sync_limits() {
         }
     }
     advance(&mut machine, idle_at + TICK * 15, &[2, 3]);
-    assert!(matches!(machine.zab.summary().role, Role::Leading { .. }));
+    assert_matches!(machine.zab.summary().role, Role::Leading { .. });
 
     let mut quick = machine.clone();
     quick.step(Input::Persisted { ticket: writes[1] });
     advance(&mut quick, idle_at + TICK * 19, &[2, 3]);
-    assert!(matches!(quick.zab.summary().role, Role::Leading { .. }));
+    assert_matches!(quick.zab.summary().role, Role::Leading { .. });
 
     // One finished write is not enough: more writes may keep coming.
     machine.step(Input::Persisted { ticket: writes[0] });

@@ -1,5 +1,6 @@
 //! Real nodes on compio, with mutual TLS.
 
+use std::assert_matches;
 use compio::runtime::Runtime;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use std::net::TcpListener;
@@ -116,7 +117,7 @@ fn a_backup_restores_a_cluster_that_stopped_with_its_runtime() {
         nodes[1].submit("lost".into()).await.unwrap();
         nodes
     });
-    assert!(matches!(run(nodes[1].stopped()), StopReason::RuntimeGone));
+    assert_matches!(run(nodes[1].stopped()), StopReason::RuntimeGone);
 
     for node in ["0", "1", "2"] {
         fs::remove_dir_all(path(node)).unwrap();

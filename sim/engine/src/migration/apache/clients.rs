@@ -241,8 +241,7 @@ impl Apache {
         if word == FourLetterWord::Cons {
             let line = |(conn, open): (&ConnNumber, &Connection)| {
                 let session = open.session.filter(|_| open.granted_at.is_some());
-                let session =
-                    session.map_or_else(String::new, |(id, _)| format!(",sid={:#x}", id.0));
+                let session = session.map_or_default(|(id, _)| format!(",sid={:#x}", id.0));
                 format!(" /10.0.1.1:{conn}[1](queued=0{session})\n")
             };
             return own.map(line).collect();

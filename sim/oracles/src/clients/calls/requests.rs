@@ -90,7 +90,7 @@ fn is_query(chroot: &str, call: &ClientRequest, sent: &Query) -> bool {
             full.rfind('/').is_some_and(|end| *p == full[..end.max(1)])
         }
         (ClientRequest::GetEphemerals { prefix }, Query::Ephemerals { prefix: p }) => {
-            let rest = prefix.strip_prefix('/').unwrap_or(prefix);
+            let rest = prefix.trim_prefix('/');
             match chroot {
                 "" => p == prefix,
                 _ => *p == format!("{chroot}/{rest}"),

@@ -4,6 +4,7 @@ use super::events::Event;
 use super::{Elections, World};
 use crate::interface::Role;
 use crate::io::Input;
+use core::assert_matches;
 use core::time::Duration;
 use std::vec::Vec;
 use zk_types::ServerId;
@@ -91,7 +92,7 @@ impl World {
             .as_ref()
             .is_some_and(|zab| zab.next_zxid().is_some())
         {
-            assert!(matches!(node.role, Role::Leading { .. }));
+            assert_matches!(node.role, Role::Leading { .. });
             let number = u64::try_from(self.steps).unwrap().to_be_bytes();
             let payload: Vec<u8> = number.into_iter().cycle().take(length).collect();
             self.handle(
