@@ -15,6 +15,9 @@ use text_file::{check_line, decode, trim};
 use zab_core::ServerSet;
 use zk_types::{Member, Membership, ServerId};
 
+/// What Apache ignores at the end of a `server.N` line.
+const TRAILING: [char; 2] = [';', ' '];
+
 /// A `server.N` line.
 #[derive(Clone)]
 pub(super) struct ServerEntry {
@@ -29,7 +32,7 @@ pub(super) struct ServerEntry {
 impl ServerEntry {
     fn parse(number: &str, text: &str) -> Result<ServerEntry, ServerLineError> {
         let filled = with_client_hosts(text);
-        let member = Member::parse(filled.trim_end_matches([';', ' ']))?;
+        let member = Member::parse(filled.trim_end_matches(TRAILING))?;
         // Sort the addresses, as the canonical form does, so that all servers agree on which is
         // first.
         let mut first = member.clone();
@@ -61,14 +64,9 @@ pub(super) fn server_lines(
             },
         })
     };
-    // `server.principal` is a setting of clients.
-    let is_member = |number: &str| {
-        let key = find_key(&format!("server.{number}"));
-        key.is_some_and(|group| group.names == ["server.*"])
-    };
     let listed = settings
         .with_prefix("server.")
-        .filter(|(number, _, _)| is_member(number))
+        .filter(|(number, _, _)| names_a_member(number))
         .map(parse)
         .collect::<Result<Vec<_>, _>>()?;
     let Some((file, place)) = settings.get("dynamicConfigFile") else {
@@ -132,6 +130,11 @@ pub(super) fn server_lines(
     Ok(listed)
 }
 
+/// Whether `server.SUFFIX` lists a member. `server.principal` is a setting of clients.
+fn names_a_member(suffix: &str) -> bool {
+    find_key(&format!("server.{suffix}")).is_some_and(|group| group.names == ["server.*"])
+}
+
 /// Parses `vivarium.nonMember.N`, where a server keeps its own line while the dynamic config file
 /// omits it.
 fn non_members(settings: &Settings) -> Result<Vec<ServerEntry>, ConfigError> {
@@ -168,8 +171,8 @@ pub(crate) fn listed_members(
     } else {
         for prefix in ["server.", "group.", "weight."] {
             let listed = settings.with_prefix(prefix);
-            // `server.principal` is a setting of clients.
-            let listed = listed.filter(|(number, _, _)| number.parse::<u64>().is_ok());
+            let listed =
+                listed.filter(|(number, _, _)| prefix != "server." || names_a_member(number));
             let entry = |(number, value, _): (&str, &str, Place)| {
                 (format!("{prefix}{number}"), value.to_owned())
             };
@@ -185,7 +188,9 @@ pub(crate) fn listed_members(
         entries.retain(|(key, _)| !trim(key).starts_with("weight."));
     }
     for (_, value) in &mut entries {
-        *value = with_client_hosts(value);
+        *value = with_client_hosts(value)
+            .trim_end_matches(TRAILING)
+            .to_owned();
     }
     let entries = entries.iter().map(|(key, value)| (&**key, &**value));
     let mut members =

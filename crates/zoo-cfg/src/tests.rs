@@ -567,6 +567,9 @@ fn groups_and_weights_reach_the_server() {
         let members = listed_members(&settings, &read, &mut warnings);
         members.map(|members| (members, warnings.len()))
     };
+    let named = voters(&format!("{servers}group.east=1:2\ngroup.west=3\n"), "");
+    assert!(named.unwrap_err().to_string().contains("group.east"));
+    voters(&format!("{servers}server.4=d:1:2;2181;2281;\n"), "").unwrap();
     let (members, warnings) = voters(&format!("{servers}{groups}"), "").unwrap();
     let weights: Vec<_> = members
         .voters()
