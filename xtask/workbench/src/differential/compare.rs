@@ -73,11 +73,10 @@ pub(super) fn compare(script: &Script, ours_lines: &[Line], apache_lines: &[Line
         let script_step = step.checked_sub(1).and_then(|at| script.steps.get(at));
         let mismatch = Mismatch {
             script,
-            at: step,
             step: script_step,
             ours: &ours,
             apache: &apache,
-            transcripts: [ours_lines, apache_lines],
+            transcript: apache_lines,
         };
         if let Some(rule) = rules::matching_rule(&mismatch) {
             *verdict.intended.entry(rule).or_default() += 1;

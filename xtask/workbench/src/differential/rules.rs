@@ -10,14 +10,12 @@ use super::transcript::Line;
 /// One step at which the transcripts differ.
 pub(super) struct Mismatch<'a> {
     pub(super) script: &'a Script,
-    /// The step's number, counted from 1.
-    pub(super) at: usize,
     /// `None` during the setup and the final checks.
     pub(super) step: Option<&'a Step>,
     pub(super) ours: &'a [String],
     pub(super) apache: &'a [String],
-    /// The full transcripts of Vivarium and of Apache.
-    pub(super) transcripts: [&'a [Line]; 2],
+    /// Apache's full transcript.
+    pub(super) transcript: &'a [Line],
 }
 
 /// An intended difference, and the test for it.
@@ -26,7 +24,7 @@ struct Rule {
     allows: fn(&Mismatch<'_>) -> bool,
 }
 
-const RULES: [Rule; 10] = [
+const RULES: [Rule; 9] = [
     Rule {
         name: "internal-operations",
         allows: is_internal_operation,
@@ -38,10 +36,6 @@ const RULES: [Rule; 10] = [
     Rule {
         name: "persistent-watches-need-a-path",
         allows: is_watch_without_path,
-    },
-    Rule {
-        name: "no-catching-up-on-what-may-not-be-read",
-        allows: is_unreadable_catch_up,
     },
     Rule {
         name: "one-root",
@@ -118,44 +112,6 @@ fn is_watch_without_path(mismatch: &Mismatch<'_>) -> bool {
         && (apache.contains(" err=0") || apache.ends_with(" err=-121"))
 }
 
-/// On `setWatches`, Apache sends events even for znodes that the client may not read.
-fn is_unreadable_catch_up(mismatch: &Mismatch<'_>) -> bool {
-    let sets_watches = request_of(mismatch)
-        .is_some_and(|request| matches!(request.op, opcodes::SET_WATCHES | opcodes::SET_WATCHES_2));
-    let mut ours = mismatch.ours.iter().peekable();
-    let dropped: Vec<&String> = mismatch
-        .apache
-        .iter()
-        .filter(|line| ours.next_if_eq(line).is_none())
-        .collect();
-    sets_watches
-        && ours.next().is_none()
-        && dropped.iter().all(|line| {
-            let path = line
-                .split_once(" event ")
-                .and_then(|(_, event)| event.split_once(' ')?.1.split_once(" zxid=-1 "));
-            path.is_some_and(|(path, _)| is_refused_right_after(mismatch, path))
-        })
-}
-
-/// Whether one of the `exists` probes directly after this step failed with `NoAuth` for `path`, on
-/// both servers.
-fn is_refused_right_after(mismatch: &Mismatch<'_>, path: &str) -> bool {
-    let base = if mismatch.script.exclusive { "@" } else { "" };
-    let probe = format!("exists {base}{path} b0");
-    let probes = mismatch.script.steps.iter().enumerate().skip(mismatch.at);
-    let mut probes = probes.take_while(
-        |(_, step)| matches!(step, Step::Request { request, .. } if request.op == opcodes::EXISTS),
-    );
-    probes.any(|(index, step)| {
-        step.to_string().ends_with(&probe)
-            && mismatch.transcripts.iter().all(|lines| {
-                let mut replies = lines.iter().filter(|line| line.step == index + 1);
-                replies.any(|line| line.text.ends_with(" err=-102"))
-            })
-    })
-}
-
 /// Apache stores the root under both `/` and the empty path, so it counts one more descendant.
 fn is_one_root(mismatch: &Mismatch<'_>) -> bool {
     let counts_all = request_of(mismatch).is_some_and(|request| {
@@ -223,7 +179,7 @@ fn is_unsent_when_it_closed(mismatch: &Mismatch<'_>) -> bool {
 
 /// Apache negotiates again when a session resumes. Our ensemble must repeat Apache's first answer.
 fn is_kept_timeout(mismatch: &Mismatch<'_>) -> bool {
-    let [_, transcript] = mismatch.transcripts;
+    let transcript = mismatch.transcript;
     let with_first_timeout = |line: &String| {
         let (session, timeout) = granted(line)?;
         let mut grants = transcript.iter().filter_map(|line| granted(&line.text));
@@ -323,11 +279,10 @@ mod tests {
         let allows = |ours: &[&str], apache: &[&str]| {
             is_unsent_when_it_closed(&Mismatch {
                 script: &script,
-                at: 1,
                 step: None,
                 ours: &lines(ours),
                 apache: &lines(apache),
-                transcripts: [&[], &[]],
+                transcript: &[],
             })
         };
         let all = ["a event 3 @\"/n\"", "a closed", "b ping err=0"];
@@ -347,11 +302,10 @@ mod tests {
         let allows = |servers, timeout| {
             is_kept_timeout(&Mismatch {
                 script: &Script::parse(&format!("profile default\nservers {servers}")).unwrap(),
-                at: 1,
                 step: None,
                 ours: &[reply('b', timeout)],
                 apache: &apache[2..],
-                transcripts: [&[], &transcript],
+                transcript: &transcript,
             })
         };
         assert!(allows(3, 20));

@@ -337,8 +337,7 @@ fn words(line: &str) -> Result<Vec<String>> {
 
 fn unquoted(word: &str) -> Result<Vec<u8>> {
     let inner = word
-        .strip_prefix('"')
-        .and_then(|rest| rest.strip_suffix('"'))
+        .strip_circumfix('"', '"')
         .context("it is not in quotes")?;
     let mut bytes = Vec::new();
     let mut rest = inner.bytes();

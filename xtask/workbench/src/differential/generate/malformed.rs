@@ -76,10 +76,6 @@ impl Generator {
         {
             request = self.request();
         }
-        let sets_watches = matches!(request.op, opcodes::SET_WATCHES | opcodes::SET_WATCHES_2);
-        if sets_watches {
-            request.cut = 1;
-        }
         match self.pick(&DEFECTS) {
             Defect::Truncated => {
                 request.cut = 1 + self.index(12); // Bytes to drop from the end.
@@ -92,10 +88,6 @@ impl Generator {
                     self.conns[conn].open = false;
                 }
             }
-            // These changes could make a `setWatches` valid again, without the probes that
-            // `send_and_await` adds.
-            Defect::TrailingBytes | Defect::Oversized | Defect::WrongFieldLength
-                if sets_watches => {}
             Defect::TrailingBytes => request.fields.push(Field::Raw(vec![1, 2, 3])),
             Defect::Oversized => {
                 let length = FRAME_BYTES_MAX + 1 - self.index(3);

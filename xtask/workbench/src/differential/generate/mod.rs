@@ -10,7 +10,7 @@ mod values;
 
 use super::opcodes;
 use super::profiles::Profile;
-use super::script::{ConnName, Field, Handshake, Password, Prefix, Request, Script, Step};
+use super::script::{ConnName, Field, Handshake, Password, Request, Script, Step};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 
@@ -119,7 +119,7 @@ impl Generator {
         match self.below(1000) {
             0..760 => {
                 let request = self.request();
-                self.send_and_await(conn, request);
+                self.send(conn, request, false);
             }
             760..850 => self.pipeline(conn),
             850..885 => self.reconnect(conn),
@@ -153,23 +153,6 @@ impl Generator {
             self.send(conn, request, index + 1 < count);
         }
         self.in_pipeline = false;
-    }
-
-    /// Sends a request. A `setWatches` is followed by an `exists` for each path, which shows
-    /// `rules.rs` whether the client may read it.
-    fn send_and_await(&mut self, conn: usize, request: Request) {
-        let is_path = |field: &&Field| matches!(field, Field::Text(Prefix::Subtree, _));
-        let watched: Vec<Field> = match request.op {
-            opcodes::SET_WATCHES | opcodes::SET_WATCHES_2 => {
-                request.fields.iter().filter(is_path).cloned().collect()
-            }
-            _ => Vec::new(),
-        };
-        self.send(conn, request, !watched.is_empty());
-        for (index, path) in watched.iter().enumerate() {
-            let probe = Request::new(opcodes::EXISTS, vec![path.clone(), Field::Byte(0)]);
-            self.send(conn, probe, index + 1 < watched.len());
-        }
     }
 
     fn send(&mut self, conn: usize, request: Request, pipelined: bool) {
