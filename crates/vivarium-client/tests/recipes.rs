@@ -358,3 +358,24 @@ async fn a_cache_follows_changes_also_across_connections() {
         cache.changed().await.unwrap();
     }
 }
+
+#[tokio::test]
+async fn a_client_that_acls_do_not_bind_locks_below_a_read_only_znode() {
+    for skips_acls in [true, false] {
+        let builder = builder(1).adjust(move |settings| {
+            let config = &mut settings.replica.config;
+            config.skip_acl = skips_acls;
+            config.auth.super_digest = Some("super:lK75jTNcA+U9vtVEw5vB51mj/w4=".into());
+        });
+        let ensemble = builder.start().await.unwrap();
+        let client = connect(&ensemble).await;
+        if !skips_acls {
+            client.add_auth("digest", b"super:secret").await;
+        }
+        let acl = [Acl::world(Perms::READ)];
+        client.ensure_path("/app", &acl).await.unwrap();
+        let guard = Lock::new(&client, "/app/lock").acquire().await.unwrap();
+        guard.release().await;
+        Queue::new(&client, "/app/queue").put(b"").await.unwrap();
+    }
+}
