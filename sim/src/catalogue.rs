@@ -36,7 +36,7 @@ fn parse(text: &'static str) -> Result<Vec<CatalogueEntry>, usize> {
     let mut family = "";
     let mut kinds = Vec::new();
     for (index, line) in text.lines().map(str::trim).enumerate() {
-        if let Some(heading) = line.strip_prefix('[').and_then(|it| it.strip_suffix(']')) {
+        if let Some(heading) = line.strip_circumfix('[', ']') {
             family = heading;
         } else if !line.is_empty() && !line.starts_with('#') {
             kinds.push(parse_row(family, line).ok_or(index + 1)?);

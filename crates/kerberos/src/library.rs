@@ -104,7 +104,7 @@ impl GssApi {
                 Err(error) => first = first.or(Some(error)),
             }
         }
-        let why = first.map(|error| error.to_string()).unwrap_or_default();
+        let why = first.map_or_default(|error| error.to_string());
         Err(KerberosError(format!(
             "cannot load the MIT Kerberos library ({why}); install libgssapi-krb5-2 or krb5-libs \
              (Kerberos needs Linux, and Heimdal is not supported)"

@@ -73,10 +73,7 @@ impl HostLookup {
     /// # Errors
     /// When the certificate does not match. Close the connection then.
     pub fn run(self) -> io::Result<()> {
-        match self.succeeds(&self.resolver) {
-            true => Ok(()),
-            false => Err(self.refusal()),
-        }
+        self.succeeds(&self.resolver).ok_or_else(|| self.refusal())
     }
 
     fn succeeds(&self, dns: &impl Dns) -> bool {

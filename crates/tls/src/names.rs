@@ -113,8 +113,7 @@ fn matches(name: &str, host: &str) -> bool {
     let (name, host) = (normal(name), normal(host));
     match name.split_once('*') {
         Some((before, after)) if !before.contains('.') => host
-            .strip_prefix(before)
-            .and_then(|rest| rest.strip_suffix(after))
+            .strip_circumfix(before, after)
             .is_some_and(|starred| !starred.contains('.')),
         _ => name == host,
     }

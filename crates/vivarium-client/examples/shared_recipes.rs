@@ -253,11 +253,7 @@ async fn acknowledge(client: &Client, item: Delivery) -> Outcome<()> {
 
 /// Ignores an unknown outcome. The caller then checks whether the node exists.
 fn ignore_unknown_outcome(error: Error) -> Result<(), Error> {
-    if error.is_outcome_unknown() {
-        Ok(())
-    } else {
-        Err(error)
-    }
+    error.is_outcome_unknown().ok_or(error)
 }
 
 /// The names of the partners, once the last partner has reported its results.

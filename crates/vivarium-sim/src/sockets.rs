@@ -51,7 +51,7 @@ impl Requests {
     }
 
     pub(crate) fn take(&self) -> Vec<Request> {
-        self.queue().as_mut().map(mem::take).unwrap_or_default()
+        self.queue().as_mut().map_or_default(mem::take)
     }
 
     /// Drops all requests, also later ones.

@@ -106,7 +106,7 @@ impl<D: Disk> BlockingLog<D> {
         let (mut wal, found) = Wal::recover(config, &mut disk, random, &mut snapshot)
             .map_err(LogError::of_recovery)?;
         wal.expect_snapshot(found.base.as_ref().map_or(0, |(id, _)| id.bytes));
-        let mut end = found.base.map(|(_, meta)| meta).unwrap_or_default();
+        let mut end = found.base.map_or_default(|(_, meta)| meta);
         for record in &found.records {
             extend(&mut end, record);
         }

@@ -120,9 +120,7 @@ impl Ensemble {
             (replica.known_members().0.version(), is_synchronised)
         };
         let newest = self.hosts.iter().filter_map(Host::replica).max_by_key(rank);
-        newest
-            .map(|replica| replica.known_members().0.clone())
-            .unwrap_or_default()
+        newest.map_or_default(|replica| replica.known_members().0.clone())
     }
 
     pub(crate) fn handle_event(

@@ -99,7 +99,7 @@ impl Report {
             drawn: self.drawn.clone(),
             verdict: format!("{:?}", self.verdict).to_lowercase(),
             rule: self.rule.clone(),
-            seen: violation.map(|it| it.seen.clone()).unwrap_or_default(),
+            seen: violation.map_or_default(|it| it.seen.clone()),
             commit: String::new(),
             command: command(options),
             story: self.story.clone(),

@@ -96,10 +96,7 @@ fn test_modules(name: &str, text: &str) -> Vec<String> {
     };
     let mut modules = Vec::new();
     for (attribute, item) in text.lines().zip(text.lines().skip(1)) {
-        let module = item
-            .trim()
-            .strip_prefix("mod ")
-            .and_then(|rest| rest.strip_suffix(';'));
+        let module = item.trim().strip_circumfix("mod ", ';');
         if let Some(module) = module
             && attribute.trim() == "#[cfg(test)]"
         {

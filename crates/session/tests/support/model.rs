@@ -133,11 +133,7 @@ impl Harness {
                     Some(session) if session.closing => Err(Refusal::Closing),
                     Some(session) => {
                         let owner = *session.owner.get_or_insert(server);
-                        if owner == server {
-                            Ok(())
-                        } else {
-                            Err(Refusal::Moved { owner })
-                        }
+                        (owner == server).ok_or(Refusal::Moved { owner })
                     }
                 };
                 check_eq("check", owners.check(expiry, id, server), expected)

@@ -108,7 +108,7 @@ impl Body for Content {
             Content::Whole(bytes) => {
                 SizeHint::with_exact(bytes.as_ref().map_or(0, Bytes::len) as u64)
             }
-            Content::Parts(length, _) => length.map(SizeHint::with_exact).unwrap_or_default(),
+            Content::Parts(length, _) => length.map_or_default(SizeHint::with_exact),
         }
     }
 }

@@ -213,8 +213,7 @@ impl ShellSession {
         asked
             .ok()
             .and_then(Result::ok)
-            .map(|children| children.names)
-            .unwrap_or_default()
+            .map_or_default(|children| children.names)
     }
 
     /// Ends the session after its last event was shown.

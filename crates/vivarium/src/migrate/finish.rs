@@ -115,7 +115,7 @@ fn identify(transport: &Transport, server: &str, auth: &[String]) -> Result<Iden
     let session = client.session().id;
     let request = client.get_data("/zookeeper/config");
     let config = response::within(&client, response::timeout(&client), request)?;
-    let config = config.map(|node| node.data).unwrap_or_default();
+    let config = config.map_or_default(|node| node.data);
     let identity = Identity::new(session, &config);
     let request = client.get_data(CUTOVER_ZNODE);
     Ok(

@@ -10,7 +10,7 @@ fn every_reason_has_advice_and_a_section() {
     let page = fs::read_to_string(PAGE).unwrap();
     let names: Vec<_> = page
         .lines()
-        .filter_map(|line| line.strip_prefix("### `")?.strip_suffix('`'))
+        .filter_map(|line| line.strip_circumfix("### `", '`'))
         .collect();
     let needs = Need::examples();
     assert_eq!(names, needs.iter().map(Need::name).collect::<Vec<_>>());

@@ -26,10 +26,7 @@ impl<D: Disk> BlockingLog<D> {
             return Ok(());
         }
         self.measure()?;
-        match self.has_room_for(as_u64(bytes)) {
-            true => Ok(()),
-            false => Err(LogError::Full),
-        }
+        self.has_room_for(as_u64(bytes)).ok_or(LogError::Full)
     }
 
     /// Refuses a snapshot of `bytes` through `zxid` that would take the space of the next one.

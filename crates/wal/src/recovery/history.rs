@@ -24,7 +24,7 @@ impl Wal {
             history::kind(identity.storage_id),
             &names::history(),
         )?;
-        Ok(value.map(|(_, payload)| payload).unwrap_or_default())
+        Ok(value.map_or_default(|(_, payload)| payload))
     }
 
     /// Removes the value, as if a release without one had written the directories.

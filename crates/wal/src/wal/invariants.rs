@@ -38,7 +38,7 @@ impl Wal {
                 "the manifest ends with the newest snapshot" =>
                     ids.last().copied() == newest.map(|(id, _)| id),
                 "the index begins at the newest snapshot" => (floor.zxid, floor.chain)
-                    == newest.map(|(_, meta)| (meta.zxid, meta.chain)).unwrap_or_default(),
+                    == newest.map_or_default(|(_, meta)| (meta.zxid, meta.chain)),
             }
         }
         self.check_background_work(violated);

@@ -295,9 +295,7 @@ impl Routes {
         let Some(newest) = lists.next() else {
             // Servers on one machine can reach each other at a wildcard address.
             let configured = self.file.get(server);
-            return configured
-                .map(|member| member.addresses.clone())
-                .unwrap_or_default();
+            return configured.map_or_default(|member| member.addresses.clone());
         };
         if self.is_unlocated(newest, server)
             && let Some(stated) = stated_addresses(links, server)

@@ -521,11 +521,7 @@ fn validate_path(path: &str) -> Result<&str, ErrorCode> {
 }
 
 fn check_version(expected: i32, actual: i32) -> Result<(), ErrorCode> {
-    if expected == -1 || expected == actual {
-        Ok(())
-    } else {
-        Err(ErrorCode::BadVersion)
-    }
+    (expected == -1 || expected == actual).ok_or(ErrorCode::BadVersion)
 }
 
 pub fn check_permission(
@@ -544,11 +540,7 @@ pub fn check_permission(
         .iter()
         .any(|entry| entry.perms.0 & needed.0 != 0 && holds(entry));
     let is_super = context.identities.iter().any(|id| id.scheme == "super");
-    if granted || is_super {
-        Ok(())
-    } else {
-        Err(ErrorCode::NoAuth)
-    }
+    (granted || is_super).ok_or(ErrorCode::NoAuth)
 }
 
 fn fix_up_acl(raw: &[RawAcl<'_>], context: RequestContext<'_>) -> Result<Vec<Acl>, ErrorCode> {

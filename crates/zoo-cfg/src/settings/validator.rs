@@ -114,7 +114,7 @@ impl Validator {
                 "{place}: {key}={} is {fault}; using the default, as Apache ZooKeeper does: {}{}",
                 redacted(key, &value),
                 entry.default,
-                hint.map(|hint| format!(" ({hint})")).unwrap_or_default()
+                hint.map_or_default(|hint| format!(" ({hint})"))
             )));
         }
         number.map(|number| number.to_string())

@@ -130,7 +130,7 @@ impl Ensemble {
         }
         let (is_false, truth) = match need {
             Need::Vote => {
-                let learners = leader.map(|it| it.summary().learners).unwrap_or_default();
+                let learners = leader.map_or_default(|it| it.summary().learners);
                 let is_counted = learners.iter().any(|it| it.server == me && it.counted);
                 (is_counted, "its leader counts it")
             }

@@ -16,7 +16,7 @@ use zk_types::ServerId;
 
 pub(crate) fn message(replica: &Replica) -> String {
     let reason = replica.availability().reason;
-    reason.map(|reason| reason.message).unwrap_or_default()
+    reason.map_or_default(|reason| reason.message)
 }
 
 /// Whether a server's message says to check its address for `peer`.

@@ -82,10 +82,7 @@ fn limits(settings: &Settings) -> Limits {
 
 /// Adds the settings that no fault changes.
 pub(super) fn configure(server: &mut replica::Settings, index: usize, settings: &Settings) {
-    server.migrate_from = settings
-        .migration
-        .map(Setup::migrate_from)
-        .unwrap_or_default();
+    server.migrate_from = settings.migration.map_or_default(Setup::migrate_from);
     server.holds_connections = settings.holding.is_on_at(index);
     server.linearizable_reads = settings.linearizable_reads;
     server.observer_masters = settings.observer_masters;

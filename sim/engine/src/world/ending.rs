@@ -310,9 +310,7 @@ impl World {
             let seen = format!(
                 "{} still waits{}, after {} rounds of requests",
                 client_name(client.index),
-                watch
-                    .map(|path| format!(" for its watch on {path}"))
-                    .unwrap_or_default(),
+                watch.map_or_default(|path| format!(" for its watch on {path}")),
                 client.healthy_rounds
             );
             return Err(Rule::RequestsAnswered.violated(seen).client(client.index));

@@ -385,9 +385,5 @@ fn parent_of(path: &str) -> Result<&str, i32> {
 }
 
 fn check_version(expected: i32, version: i32) -> Result<(), i32> {
-    if expected == -1 || expected == version {
-        Ok(())
-    } else {
-        Err(code::BAD_VERSION)
-    }
+    (expected == -1 || expected == version).ok_or(code::BAD_VERSION)
 }

@@ -24,7 +24,7 @@ pub struct Excess {
 
 /// The subtree whose limits the node at `path` holds.
 pub fn quota_of(path: &str) -> Option<&str> {
-    path.strip_prefix(QUOTAS)?.strip_suffix("/zookeeper_limits")
+    path.strip_circumfix(QUOTAS, "/zookeeper_limits")
 }
 
 /// The path that a node below [`QUOTAS`] stands for.

@@ -112,7 +112,7 @@ fn shown_by(line: &ExpectedLine) -> Vec<String> {
     let mut paths = Vec::new();
     for (index, reply) in parts(reply).into_iter().enumerate() {
         paths.extend(reply.strip_prefix("created ").map(str::to_owned));
-        let list = reply.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
+        let list = reply.strip_circumfix('[', ']');
         let names = list.unwrap_or_default().split_terminator(", ");
         let (verb, arguments) = first_word(operations.get(index).unwrap_or(&""));
         let parent = first_word(arguments).0.trim_end_matches('/');

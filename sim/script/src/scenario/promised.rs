@@ -169,7 +169,7 @@ fn fits_value(reply: &str) -> bool {
 
 fn fits_list(reply: &str) -> bool {
     let is_name = |name: &str| !name.is_empty() && !name.contains([' ', ',', '"', ']']);
-    let names = reply.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
+    let names = reply.strip_circumfix('[', ']');
     names.is_some_and(|names| {
         names.is_empty() || names.split(", ").is_sorted() && names.split(", ").all(is_name)
     })

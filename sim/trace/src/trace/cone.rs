@@ -22,8 +22,7 @@ impl Trace {
     /// The cone of the violation; empty in a run that passed.
     pub(crate) fn violation_cone(&self) -> BTreeSet<EventId> {
         self.violation
-            .map(|violation| self.cone(violation))
-            .unwrap_or_default()
+            .map_or_default(|violation| self.cone(violation))
     }
 
     /// A part of the trace: the last `limit` events up to the violation, or to the end. Causes

@@ -92,7 +92,7 @@ impl State {
         &self,
         before: Option<&State>,
     ) -> Vec<(&'static str, String, String)> {
-        let old = before.map(State::rows).unwrap_or_default();
+        let old = before.map_or_default(State::rows);
         let value = |name: &str| {
             let found = old.iter().find(|(known, _)| *known == name);
             found.map_or_default(|(_, value)| value.clone())

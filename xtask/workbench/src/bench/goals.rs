@@ -187,10 +187,8 @@ impl Goal {
                 Some((_, false)) => Outcome::Missed,
                 None => Outcome::Unknown,
             },
-            result: evaluated
-                .map(|(value, _)| unit.show(value))
-                .unwrap_or_default(),
-            range: spread.map(Spread::range).unwrap_or_default(),
+            result: evaluated.map_or_default(|(value, _)| unit.show(value)),
+            range: spread.map_or_default(Spread::range),
         }
     }
 }

@@ -297,10 +297,7 @@ impl<'t> Reads<'_, 't> {
 
     fn check_stat(&self, path: &str, version: i32, expected: &Stat) -> ReadResult {
         let stat = self.tree.exists(path, self.identities)?;
-        if (version == -1 || version == stat.version) && stat.is(expected) {
-            Ok(())
-        } else {
-            Err(ErrorCode::BadVersion)
-        }
+        ((version == -1 || version == stat.version) && stat.is(expected))
+            .ok_or(ErrorCode::BadVersion)
     }
 }

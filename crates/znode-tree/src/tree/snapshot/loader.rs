@@ -142,7 +142,7 @@ impl Loader {
     #[doc(hidden)]
     pub fn take_spooled(&mut self) -> Vec<u8> {
         let untaken = self.spooling.as_mut().map(|it| &mut it.untaken);
-        untaken.map(core::mem::take).unwrap_or_default()
+        untaken.map_or_default(core::mem::take)
     }
 
     /// The estimated memory of a backup so far, in bytes.

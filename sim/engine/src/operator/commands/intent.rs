@@ -170,7 +170,7 @@ impl Intent {
 impl Line {
     fn text(&self) -> String {
         let host = address(self.server);
-        let role = self.role.map(|role| format!(":{role}")).unwrap_or_default();
+        let role = self.role.map_or_default(|role| format!(":{role}"));
         let bound = if self.is_bound {
             format!("{host}:")
         } else {

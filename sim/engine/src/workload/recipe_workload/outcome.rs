@@ -72,9 +72,6 @@ impl Workload {
     fn stored(&self, path: &str, ensemble: &Ensemble) -> Option<(Zxid, Vec<u8>)> {
         let tree = ensemble.hosts.iter().find_map(Host::replica)?.tree();
         let (data, stat) = tree.get_data(path, &[]).ok()?;
-        Some((
-            stat.mzxid,
-            data.map(|data| data.to_vec()).unwrap_or_default(),
-        ))
+        Some((stat.mzxid, data.map_or_default(|data| data.to_vec())))
     }
 }

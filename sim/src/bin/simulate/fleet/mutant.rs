@@ -92,7 +92,7 @@ pub(super) fn run(mutant: &str, options: &Options) -> ExitCode {
             "was killed in"
         };
         println!("{mutant} {outcome} {runs} runs ({seconds:.2} s of CPU time)");
-        print!("{}", aim.as_ref().map(Aim::text).unwrap_or_default());
+        print!("{}", aim.as_ref().map_or_default(Aim::text));
         if !is_reached && options.near.as_deref() != Some(mutant) {
             println!("{}", crate::mutant::unreached(mutant));
         }
