@@ -119,9 +119,10 @@ fn tls_settings() -> Result<String> {
     // An earlier run may have left its certificates.
     let _ = fs::remove_dir_all(&folder);
     let mut certs = program(binary()?);
-    output(certs.arg("certs").arg(&folder).arg("localhost"))?;
+    // Apache 3.10 does not look up the name of a peer's address.
+    output(certs.arg("certs").arg(&folder).arg("127.0.0.1"))?;
     Ok(format!(
-        "sslQuorum=true\nssl.quorum.keyStore.location={0}/localhost.pem\n\
+        "sslQuorum=true\nssl.quorum.keyStore.location={0}/127.0.0.1.pem\n\
          ssl.quorum.trustStore.location={0}/authority.pem\n",
         folder.display()
     ))
