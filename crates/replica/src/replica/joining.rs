@@ -8,7 +8,6 @@
 use super::Replica;
 use super::awaited::Awaited;
 use super::digests::reliable_learners;
-use super::members::Admission;
 use super::readiness::expect_version;
 use crate::envelope::Origin;
 use crate::leader::{Effect, Submission};
@@ -85,6 +84,17 @@ pub(super) fn waiting_servers(
 }
 
 /// As the leader.
+/// What, besides the committed members, decides whether this server may serve.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Admission {
+    /// Nothing: it serves if it is a member.
+    ByMembership,
+    /// It is an observer that only its own config file lists, and that was never removed.
+    JoiningObserver,
+    /// A leader has refused it as a non-member, whatever its own list says.
+    Refused,
+}
+
 impl Replica {
     pub(super) fn begin_copy_wait(
         &mut self,
