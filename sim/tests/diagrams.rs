@@ -3,7 +3,6 @@
 use sim::trace::{LaneKind, Trace};
 use sim::view::{Ladder, Paint, drawing, ladder, page};
 use sim::{Scenario, Tracing};
-use std::assert_matches;
 
 /// A short run of three servers, with two writes.
 pub(crate) fn trace() -> Box<Trace> {
@@ -147,7 +146,7 @@ mod violations {
         let lines = Vec::from_iter(svg.lines());
         let labelled = lines.windows(2).filter(|it| it[1].contains(">leader<"));
         let labelled = Vec::from_iter(labelled.map(|it| it[0]));
-        assert_matches!(labelled[..], [name] if name.contains(">s2<"));
+        std::assert_matches!(labelled[..], [name] if name.contains(">s2<"));
     }
 
     #[test]

@@ -4,7 +4,6 @@ use serde_json::Value;
 use sim::trace::Kind;
 use sim::{Options, Profile, Tracing};
 use sim_oracles::rule::Rule;
-use std::assert_matches;
 use std::fs;
 use std::process::Command;
 
@@ -334,7 +333,7 @@ fn report_of(mutant: &str, actions: &str) -> Vec<String> {
         &format!("{mutant}.html"),
     ]);
     let output = command.current_dir(DIRECTORY).output().expect("it starts");
-    assert_matches!(output.status.code(), Some(10..=13), "{output:?}");
+    std::assert_matches!(output.status.code(), Some(10..=13), "{output:?}");
     let text = String::from_utf8(output.stdout).expect("the output is text");
     let (_, report) = text.split_once("  setup: ").expect(&text);
     let events = report
