@@ -11,7 +11,7 @@ use crate::server_set::ServerSet;
 use crate::setbacks::Event;
 use crate::standing::{counts_among, may_propose};
 use crate::timers::Timer;
-use crate::transition::{LOOK, Next, STAY, Transition};
+use crate::transition::{LOOK, Next, Transition};
 use crate::violation::Violation;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -59,7 +59,7 @@ impl Looking {
         };
         // The server cannot vote while its log is being replaced.
         if cx.store.is_installing() {
-            return (looking, STAY);
+            return (looking, Next::Continue(()));
         }
         let next = looking.begin(cx, now);
         (looking, next)
@@ -130,7 +130,7 @@ impl Looking {
         received: &Notification,
     ) -> Next {
         if cx.store.is_installing() {
-            return STAY;
+            return Next::Continue(());
         }
         let out_of_reach = cx.setbacks.avoided();
         if received.vote.is_some() && !out_of_reach.contains(from) {
@@ -214,7 +214,7 @@ impl Looking {
         if !cx.store.is_installing() && (silent || has_not_voted) {
             self.begin(cx, now)
         } else {
-            STAY
+            Next::Continue(())
         }
     }
 
@@ -273,11 +273,11 @@ impl Looking {
                 self.resend_after = (self.resend_after * 2).min(longest);
                 cx.notify_all(self.election.vote(), PeerState::Looking);
                 self.arm_resend(cx, now);
-                STAY
+                Next::Continue(())
             }
             Timer::Finalize => match self.finalizing.take() {
                 Some(vote) => self.decide(cx, self.election.finalize(vote)),
-                None => STAY,
+                None => Next::Continue(()),
             },
             Timer::Dial
             | Timer::Connect
@@ -323,7 +323,7 @@ impl Looking {
             .iter_mut()
             .find(|(_, waiting)| waiting.link == link)
         else {
-            return STAY;
+            return Next::Continue(());
         };
         let peer = *peer;
         if let Message::FollowerInfo { accepted, standing } = message
@@ -334,7 +334,7 @@ impl Looking {
             {
                 LOOK
             } else if cx.store.is_installing() {
-                STAY
+                Next::Continue(())
             } else {
                 self.evaluate(cx, now)
             };
@@ -342,7 +342,7 @@ impl Looking {
         self.waiting.remove(&peer);
         cx.illegal(peer, message.name(), Violation::WrongPhase);
         cx.close(link, CloseReason::Illegal);
-        STAY
+        Next::Continue(())
     }
 
     fn arm_resend(&mut self, cx: &mut Context, now: Instant) {
@@ -373,7 +373,7 @@ impl Looking {
             Verdict::Open => {
                 self.finalizing = None;
                 cx.timers.clear(Timer::Finalize);
-                STAY
+                Next::Continue(())
             }
             Verdict::Leaning(vote) => {
                 if self.finalizing != Some(vote) {
@@ -382,7 +382,7 @@ impl Looking {
                     mutant!("finalize-wait-doubled", wait = wait * 2);
                     cx.set_timer(Timer::Finalize, now + wait);
                 }
-                STAY
+                Next::Continue(())
             }
             decided @ Verdict::Decided { .. } => self.decide(cx, decided),
         }
@@ -395,7 +395,7 @@ impl Looking {
             support,
         } = verdict
         else {
-            return STAY;
+            return Next::Continue(());
         };
         cx.round = round;
         if vote.leader == cx.me {

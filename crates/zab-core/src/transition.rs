@@ -6,11 +6,9 @@ use crate::server_set::ServerSet;
 use core::ops::ControlFlow;
 use zk_types::{Epoch, ServerId};
 
-/// A handler breaks when its role has ended, so `?` skips the rest of that role's work.
+/// A handler continues while its role lasts. It breaks when that has ended, so `?` skips the rest
+/// of the role's work.
 pub(crate) type Next = ControlFlow<Transition>;
-
-/// Keep the current role.
-pub(crate) const STAY: Next = Next::Continue(());
 
 /// Look for a leader, and wait for the votes of all voters.
 pub(crate) const LOOK: Next = Next::Break(Transition::Look {

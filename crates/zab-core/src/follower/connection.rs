@@ -7,7 +7,7 @@ use crate::interface::LinkId;
 use crate::io::Output;
 use crate::setbacks::Event;
 use crate::timers::Timer;
-use crate::transition::{Next, STAY};
+use crate::transition::Next;
 use core::time::Duration;
 use zk_types::{Instant, mutant};
 
@@ -74,16 +74,16 @@ impl Follower {
     pub(crate) fn on_disconnected(&mut self, cx: &mut Context, now: Instant, link: LinkId) -> Next {
         if link != self.link {
             self.forget_observer(cx, link);
-            return STAY;
+            return Next::Continue(());
         }
         self.link = NO_LINK;
         if !matches!(self.stage, Stage::Dialling) {
-            mutant!("follower-ignores-a-closed-link", return STAY);
+            mutant!("follower-ignores-a-closed-link", return Next::Continue(()));
             return self.give_up();
         }
         cx.set_timer(Timer::Dial, now + self.redial_after);
         self.redial_after = (self.redial_after * 2).min(REDIAL_MAX);
-        STAY
+        Next::Continue(())
     }
 
     /// Restarts the timeout for the leader's next message.

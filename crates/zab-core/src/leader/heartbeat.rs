@@ -8,7 +8,7 @@ use crate::io::Note;
 use crate::leader::{Leader, Stage};
 use crate::settings::HEARTBEATS_PER_TIMEOUT;
 use crate::timers::Timer;
-use crate::transition::{LOOK, Next, STAY};
+use crate::transition::{LOOK, Next};
 use core::time::Duration;
 use zk_types::{Instant, mutant};
 
@@ -49,7 +49,7 @@ impl Leader {
             cx.note(Note::QuorumLost);
             return LOOK;
         }
-        STAY
+        Next::Continue(())
     }
 
     /// Sends a heartbeat now. The ping makes the learners answer, so that this server does not find

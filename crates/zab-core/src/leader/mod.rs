@@ -33,7 +33,7 @@ use crate::server_set::ServerSet;
 use crate::setbacks::Event;
 use crate::summary::Phase;
 use crate::timers::Timer;
-use crate::transition::{LOOK, Next, STAY};
+use crate::transition::{LOOK, Next};
 use crate::violation::Violation;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -130,7 +130,7 @@ impl Leader {
         for (peer, waiting) in waiting {
             leader.on_connected(cx, now, waiting.link, peer);
             leader.learners.adopt(&waiting);
-            if let (Some((accepted, standing)), STAY) = (waiting.info, next) {
+            if let (Some((accepted, standing)), Next::Continue(())) = (waiting.info, next) {
                 next = leader.on_follower_info(cx, now, waiting.link, accepted, standing);
             }
         }
@@ -205,7 +205,7 @@ impl Leader {
         message: Message,
     ) -> Next {
         let Some(learner) = self.learners.by_link.get_mut(&link) else {
-            return STAY;
+            return Next::Continue(());
         };
         learner.heard_at = now;
         let what = message.name();
@@ -235,7 +235,7 @@ impl Leader {
             Message::SnapWant { id, offset } => self
                 .learners
                 .on_snap_want(cx, now, link, id, offset)
-                .map(|()| STAY),
+                .map(|()| Next::Continue(())),
             Message::SnapDone {
                 segments,
                 base,
@@ -248,7 +248,7 @@ impl Leader {
             Message::Pong { round } => self.on_pong(cx, now, link, round),
             Message::Sync { serial } => self.on_learner_sync(cx, link, serial),
             Message::App { bytes } => self.on_app(cx, link, bytes),
-            Message::HeartbeatAck => Ok(STAY),
+            Message::HeartbeatAck => Ok(Next::Continue(())),
             Message::History { .. }
             | Message::Heartbeat { .. }
             | Message::LeaderInfo { .. }
@@ -334,7 +334,7 @@ impl Leader {
         result: Result<(), CloseReason>,
     ) -> Next {
         match result {
-            Ok(()) => STAY,
+            Ok(()) => Next::Continue(()),
             Err(why) => {
                 self.drop_learner(cx, link, why);
                 self.check_support(cx)
@@ -392,7 +392,7 @@ impl Leader {
             is_supported = is_supported || self.phase() != Phase::Broadcast
         );
         if is_supported {
-            STAY
+            Next::Continue(())
         } else {
             if self.phase() == Phase::Broadcast {
                 cx.note(Note::QuorumLost);

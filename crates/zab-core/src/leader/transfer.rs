@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::interface::LinkId;
 use crate::leader::Leader;
 use crate::plan::Position;
-use crate::transition::{Next, STAY};
+use crate::transition::Next;
 use crate::violation::Violation;
 use alloc::vec::Vec;
 use zk_types::Instant;
@@ -28,7 +28,7 @@ impl Leader {
         for (link, position) in waiting {
             self.synchronise(cx, now, link, position)?;
         }
-        STAY
+        Next::Continue(())
     }
 
     pub(super) fn on_snap_done(
