@@ -465,6 +465,9 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
         ChangeCounted R21 Safety "change counted"
             "a cache counts each change, because that count wakes its readers"
             "every turn of a client with a cache";
+        ReportedOutcome R22 History "reported outcome"
+            "what a recipe reports as done was committed once, what it reports as failed never was, and nothing was committed twice"
+            "every outcome of a recipe, against the committed history";
     }
     Operator {
         RequestedMembers O1 Safety "requested members"
