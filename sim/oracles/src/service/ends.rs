@@ -5,7 +5,7 @@ use super::idle::IdleMoment;
 use super::{Process, Service};
 use crate::quorum_model::bit;
 use crate::rule::Rule;
-use crate::sessions::Lifetimes;
+use crate::sessions::{Lifetimes, home_of};
 use crate::violation::Violation;
 use sim_script::names::server_name;
 use sim_script::settings::Locality;
@@ -66,6 +66,15 @@ impl Service {
                 let what = "resumed a session whose end it had applied";
                 return Err(connection
                     .violation(Rule::FinalEnd, what)
+                    .by_step(grant.time));
+            }
+            // Read-only mode has no lease, so it must not serve a session that may hold a lock.
+            let is_local = home_of(grant.session) == Some(connection.server)
+                && !lifetimes.is_global_at(grant.session, handshake.applied);
+            if grant.is_read_only && !is_local {
+                let what = "resumed a session in read-only mode that is not local to it";
+                return Err(connection
+                    .violation(Rule::ReadOnlyMode, what)
                     .by_step(grant.time));
             }
         }
