@@ -189,6 +189,11 @@ impl Connection {
         }
     }
 
+    /// Whether it began under Apache's leader, and its server has had no other yet.
+    pub(super) fn awaits_cutover(&self) -> bool {
+        self.is_migrating && !self.has_migrated
+    }
+
     /// The session that it has, or asks to resume.
     pub(super) fn session(&self) -> Option<i64> {
         let session = self
