@@ -14,7 +14,8 @@ mod waiting;
 use self::last_item::LastItem;
 pub(crate) use self::mirror::TREE;
 use self::single_request::SingleRequest;
-pub(crate) use self::usage::{COUNTER, DOUBLE_BARRIER, GROUP, RecipeKind, WorkPhase};
+pub(crate) use self::usage::{COUNTER, DOUBLE_BARRIER, GROUP, QUEUE_ITEMS, RecipeKind, WorkPhase};
+use super::recipe_workload::{Report, Write};
 use client_core::{ClientError, ClientRequest, EventKind, Response, Ticket, WatchedEvent};
 use recipes::{
     Addition, Ask, Attendance, Cache, Claim, Consumer, Contender, Delivery, Gate, Input, Item,
@@ -39,7 +40,8 @@ enum Machine {
     Cache(Cache),
     Gate(Gate),
     Participant(Participant),
-    Addition(Addition),
+    /// With its token.
+    Addition(Addition, String),
     SingleRequest(SingleRequest),
 }
 
@@ -54,7 +56,7 @@ impl Machine {
             Machine::Cache(machine) => machine,
             Machine::Gate(machine) => machine,
             Machine::Participant(machine) => machine,
-            Machine::Addition(machine) => machine,
+            Machine::Addition(machine, _) => machine,
             Machine::SingleRequest(machine) => machine,
         }
     }
@@ -69,14 +71,12 @@ const SINGLE_REQUEST: Slot = 2;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// The server confirmed that an item with this data was enqueued.
-    Put(String),
+    /// What a recipe says about its write.
+    Wrote(Write, Report),
     /// The consumer has worked on this item.
     Took(Item),
-    /// The consumer removed the item with this data.
-    Acknowledged(String),
-    /// The session ended before the answer to an acknowledgement.
-    MaybeAcknowledged(String),
+    /// The consumer has acknowledged the item with this data, or has tried to.
+    Consumed(String),
     PassedBarrier,
     /// The client added one to the counter; the number is the counter's value after the addition.
     Counted(i64),
@@ -140,14 +140,12 @@ pub(crate) struct RecipeClient {
     has_had_fatal_error: bool,
     /// The number of machines so far, which is part of the machines' names.
     started: u64,
-    /// The additions that were given up, and have reported that they changed nothing.
-    unapplied: u64,
     /// Whether the latest producer was told to give up, after which it reports a lost connection.
     has_abandoned_put: bool,
     /// Unclaimed items that the previous consumer saw, which the next one tries first.
     free: VecDeque<String>,
-    /// The data of the item whose removal is in flight.
-    acknowledging: Option<String>,
+    /// The data of the item whose removal is in flight, and that removal.
+    acknowledging: Option<(String, Write)>,
     last_item: LastItem,
     /// The data of the client's znode in the group.
     member_data: String,
@@ -183,7 +181,6 @@ impl RecipeClient {
             znodes_in_use: 0,
             has_had_fatal_error: false,
             started: 0,
-            unapplied: 0,
             has_abandoned_put: false,
             free: VecDeque::new(),
             acknowledging: None,
@@ -261,10 +258,10 @@ impl RecipeClient {
             self.cached_mzxids.clear();
         }
         self.reap_finished();
-        if let Some(data) = self.acknowledging.take() {
-            self.outcomes.push(Outcome::MaybeAcknowledged(data));
+        let next = [None, cache.map(Machine::Cache), None];
+        for machine in std::mem::replace(&mut self.machines, next).iter().flatten() {
+            self.report_write(machine);
         }
-        self.machines = [None, cache.map(Machine::Cache), None];
         self.last_checked = None;
         self.pending.clear();
         self.outgoing.clear();
@@ -310,7 +307,7 @@ impl RecipeClient {
             | Machine::Producer(..)
             | Machine::Cache(_)
             | Machine::Gate(_)
-            | Machine::Addition(_)
+            | Machine::Addition(..)
             | Machine::SingleRequest(_) => None,
         })
     }
@@ -329,11 +326,6 @@ impl RecipeClient {
             Some(Machine::Participant(participant)) => participant.attendance() == Attendance::Left,
             _ => true,
         }
-    }
-
-    /// How many of the client's additions may have been applied.
-    pub(crate) fn additions(&self) -> u64 {
-        self.started - self.unapplied
     }
 
     pub(crate) fn sessions_ended(&self) -> u64 {
@@ -368,6 +360,7 @@ impl RecipeClient {
 
     fn record_outcome(&mut self, machine: Machine) {
         self.check_failure(&machine);
+        self.report_write(&machine);
         let is_of_queue =
             |it: &&Machine| matches!(it, Machine::Producer(..) | Machine::Consumer(_));
         self.znodes_in_use = self.machines.iter().flatten().filter(is_of_queue).count();
@@ -380,33 +373,20 @@ impl RecipeClient {
                 | Machine::Participant(_)
                 | Machine::Producer(..)
                 | Machine::Consumer(_)
-                | Machine::Addition(_)
+                | Machine::Addition(..)
         );
         match machine {
-            Machine::Producer(producer, data) if matches!(producer.outcome(), Some(Ok(_))) => {
-                self.outcomes.push(Outcome::Put(data));
-            }
             Machine::Consumer(consumer) => {
                 self.free = consumer.free().take(3).map(str::to_owned).collect();
-                if let Some(data) = self.acknowledging.take() {
-                    let outcome = if consumer.delivery() == Delivery::Acknowledged {
-                        Outcome::Acknowledged(data)
-                    } else {
-                        Outcome::MaybeAcknowledged(data)
-                    };
-                    self.outcomes.push(outcome);
-                }
             }
             Machine::Gate(gate) if gate.outcome() == Some(Ok(())) => {
                 self.rounds_done += 1;
                 self.outcomes.push(Outcome::PassedBarrier);
             }
-            Machine::Addition(addition) => {
+            Machine::Addition(addition, _) => {
                 if let Some(Sum::Is(number)) = addition.sum() {
                     self.rounds_done += 1;
                     self.outcomes.push(Outcome::Counted(number));
-                } else if addition.sum() == Some(Sum::Failed(ClientError::Closed)) {
-                    self.unapplied += 1;
                 }
             }
             Machine::SingleRequest(single_request) if self.kind == RecipeKind::Revocation => {

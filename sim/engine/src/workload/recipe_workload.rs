@@ -8,9 +8,12 @@
 
 mod caches;
 mod outcome;
+mod writes;
 mod znodes;
 
 use self::caches::TreeHistory;
+use self::writes::Writes;
+pub(crate) use self::writes::{Report, Write};
 use crate::ensemble::Ensemble;
 use crate::environment::Phase;
 use crate::host::Host;
@@ -22,7 +25,7 @@ use recipes::Claim;
 use replica::Replica;
 use sim_environment::{Micros, Rng};
 use sim_model::txn;
-use sim_model::txn::{Change, Entry};
+use sim_model::txn::Change;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
@@ -53,8 +56,9 @@ pub(crate) struct RecipeWorkload {
     deleted: BTreeSet<String>,
     /// How many sessions had ended when the double barrier was last unused.
     ended_sessions_at_reset: u64,
-    /// How many committed records were searched for expiries.
+    /// How many committed records were checked.
     records_seen: usize,
+    writes: Writes,
     tree_history: TreeHistory,
 }
 
@@ -127,14 +131,13 @@ impl Workload {
         ensemble: &Ensemble,
     ) -> Result<(), Violation> {
         let now = Instant::from_micros(now);
-        self.check_session_leases(now, ensemble)?;
+        self.check_commits(now, ensemble)?;
         if !self.take_client_changes(now) {
             return Ok(());
         }
         let Some(kind) = self.recipe_clients().next().map(RecipeClient::kind) else {
             return Ok(());
         };
-        let additions = self.recipe_clients().map(RecipeClient::additions).sum();
         let mut holdings = Vec::new();
         // A paused client counts, because it may act on its belief as soon as it resumes.
         for client in self
@@ -152,8 +155,7 @@ impl Workload {
                 return Err(Rule::NoHerdEffect.violated(seen).client(index));
             }
             for outcome in recipe.outcomes.drain(..) {
-                self.recipe_workload
-                    .check_outcome(index, outcome, additions)?;
+                self.recipe_workload.check_outcome(index, outcome)?;
             }
             if let Some(holding) = recipe.holding(now, certain_until) {
                 holdings.push((index, holding));
@@ -189,24 +191,26 @@ impl Workload {
         }
     }
 
-    /// Checks that no session expires during its client's lease, even if the client is paused.
-    fn check_session_leases(&mut self, now: Instant, ensemble: &Ensemble) -> Result<(), Violation> {
+    /// Checks the recipes' new writes, and that no session expires during its client's lease, even
+    /// if the client is paused.
+    fn check_commits(&mut self, now: Instant, ensemble: &Ensemble) -> Result<(), Violation> {
         let entries = ensemble.oracles.ledger.entries();
         let seen = std::mem::replace(&mut self.recipe_workload.records_seen, entries.len());
         for committed in entries.iter().skip(seen) {
             let RecordBody::Txn(payload) = &committed.record.body else {
                 continue;
             };
-            // An expiry has no cxid, unlike a close that the client requested.
-            let is_expiry = |entry: &Entry| {
-                entry.cxid == 0 && matches!(entry.change, Change::CloseSession { .. })
-            };
-            let Some(expiry) = txn::read(payload).ok().filter(is_expiry) else {
+            let Ok(entry) = txn::read(payload) else {
                 continue;
             };
+            self.recipe_workload.writes.on_commit(&entry)?;
+            // An expiry has no cxid, unlike a close that the client requested.
+            if entry.cxid != 0 || !matches!(entry.change, Change::CloseSession { .. }) {
+                continue;
+            }
             let mut clients = self.clients.iter();
             if let Some(client) = clients
-                .find(|client| client.session().0 == expiry.session)
+                .find(|client| client.session().0 == entry.session)
                 .inspect(|_| Rule::SessionLease.checked())
                 && let Some(until) = client.certain_until().filter(|until| now < *until)
             {
@@ -347,17 +351,17 @@ impl Workload {
 }
 
 impl RecipeWorkload {
-    /// `additions` is the number of counter increments that all clients together have started.
-    fn check_outcome(
-        &mut self,
-        client: usize,
-        outcome: Outcome,
-        additions: u64,
-    ) -> Result<(), Violation> {
+    fn check_outcome(&mut self, client: usize, outcome: Outcome) -> Result<(), Violation> {
         let violation = |rule: Rule, seen| Err(rule.violated(seen).client(client));
         let who = client_name(client);
         match outcome {
-            Outcome::Put(data) => drop(self.enqueued.insert(data)),
+            Outcome::Wrote(write, report) => {
+                let checked = self.writes.on_report(&write, report);
+                checked.map_err(|violation| violation.client(client))?;
+                if let (Write::Put(data), Report::Done) = (write, report) {
+                    self.enqueued.insert(data);
+                }
+            }
             Outcome::Took(item) => {
                 Rule::QueuedOnce.checked();
                 let first = self.item_names.insert(item.data, item.name.clone());
@@ -366,9 +370,7 @@ impl RecipeWorkload {
                     return violation(Rule::QueuedOnce, seen);
                 }
             }
-            Outcome::Acknowledged(data) | Outcome::MaybeAcknowledged(data) => {
-                self.consumed.insert(data);
-            }
+            Outcome::Consumed(data) => drop(self.consumed.insert(data)),
             Outcome::PassedBarrier => {
                 Rule::Barrier.checked();
                 let wait = self.barrier_waits.remove(&client);
@@ -412,12 +414,6 @@ impl RecipeWorkload {
                 Rule::CountedOnce.checked();
                 if !self.counter_values.insert(number) {
                     return violation(Rule::CountedOnce, format!("two additions made {number}"));
-                }
-                if number.cast_unsigned() > additions {
-                    return violation(
-                        Rule::CountedOnce,
-                        format!("{additions} additions made {number}"),
-                    );
                 }
             }
         }

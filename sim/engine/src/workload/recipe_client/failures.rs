@@ -1,7 +1,7 @@
 //! Checks that a recipe fails only with a cause. The simulated application simply starts again, so
 //! progress alone would not show a recipe that gives up over a lost reply or a lost race.
 
-use super::{Machine, Outcome, RecipeClient};
+use super::{Machine, Outcome, RecipeClient, Report, Write};
 use client_core::{ClientError, ErrorCode, PartError, Response};
 use recipes::{Attendance, Delivery, Seat, Standing, Sum, Tenure};
 use sim_oracles::rule::Rule;
@@ -55,13 +55,43 @@ impl Machine {
             Machine::Cache(machine) => machine.failure(),
             Machine::Gate(machine) => machine.outcome()?.err(),
             Machine::Participant(machine) => failure!(machine.attendance(), Attendance::Failed),
-            Machine::Addition(machine) => failure!(machine.sum()?, Sum::Failed),
+            Machine::Addition(machine, _) => failure!(machine.sum()?, Sum::Failed),
             Machine::SingleRequest(_) => None,
         }
     }
 }
 
 impl RecipeClient {
+    /// Passes on what a machine says about its write, when it or its session is over.
+    pub(super) fn report_write(&mut self, machine: &Machine) {
+        let (write, is_done) = if let Machine::Producer(producer, data) = machine {
+            (
+                Write::Put(data.clone()),
+                matches!(producer.outcome(), Some(Ok(_))),
+            )
+        } else if let Machine::Addition(addition, token) = machine {
+            (
+                Write::Transaction(token.clone()),
+                matches!(addition.sum(), Some(Sum::Is(_))),
+            )
+        } else if let Machine::Consumer(consumer) = machine
+            && let Some((data, write)) = self.acknowledging.take()
+        {
+            self.outcomes.push(Outcome::Consumed(data));
+            (write, consumer.delivery() == Delivery::Acknowledged)
+        } else {
+            return;
+        };
+        let report = match machine.failure() {
+            None if is_done => Report::Done,
+            None | Some(ClientError::ConnectionLoss | ClientError::UnknownCode(_)) => {
+                Report::Unknown
+            }
+            Some(_) => Report::Failed,
+        };
+        self.outcomes.push(Outcome::Wrote(write, report));
+    }
+
     /// `machine` is over.
     pub(super) fn check_failure(&mut self, machine: &Machine) {
         let rule = Rule::JustifiedFailure;

@@ -5,6 +5,7 @@
 use super::{MAIN, Machine, Outcome, READER, RecipeClient, SINGLE_REQUEST};
 use crate::workload::recipe_client::last_item::LastItem;
 use crate::workload::recipe_client::single_request::deletion;
+use crate::workload::recipe_workload::{Report, Write};
 use recipes::{
     Addition, Attendance, Cache, Claim, Consumer, Contender, Delivery, Form, Gate, Lease,
     Participant, Place, Pool, Presence, Producer, Seat, Standing, Tenure,
@@ -16,6 +17,7 @@ use zk_types::{Acl, SessionId};
 pub(super) const LOCK: &str = "/recipes/lock";
 const SEMAPHORE: &str = "/recipes/semaphore";
 const QUEUE: &str = "/recipes/queue";
+pub(crate) const QUEUE_ITEMS: &str = "/recipes/queue/entries/";
 pub(crate) const GROUP: &str = "/recipes/group";
 const BARRIER: &str = "/recipes/barrier";
 pub(crate) const DOUBLE_BARRIER: &str = "/recipes/meeting";
@@ -119,7 +121,7 @@ impl RecipeClient {
             }
             RecipeKind::Revocation => self.hold_until_revoked(work_phase),
             RecipeKind::Semaphore(size, layout) => self.use_semaphore(size, layout, work_phase),
-            RecipeKind::Queue => self.use_queue(work_phase),
+            RecipeKind::Queue => self.use_queue(work_phase, session),
             RecipeKind::Group => self.use_group(work_phase, session, clients),
             RecipeKind::Mirror(depth) => self.mirror(depth, work_phase),
             RecipeKind::Barrier if self.index == 0 => self.toggle_barrier(work_phase, session),
@@ -194,7 +196,7 @@ impl RecipeClient {
                 self.has_abandoned_put = true;
                 producer.give_up();
             }
-            Some(Machine::Addition(addition)) => addition.give_up(),
+            Some(Machine::Addition(addition, _)) => addition.give_up(),
             Some(Machine::Gate(gate)) => gate.give_up(),
             Some(Machine::Presence(presence)) => presence.leave(),
             Some(Machine::Contender(contender, _)) if contender.standing() == Standing::Waiting => {
@@ -279,7 +281,7 @@ impl RecipeClient {
         self.start(MAIN, Machine::Producer(producer, data));
     }
 
-    fn use_queue(&mut self, work_phase: WorkPhase) {
+    fn use_queue(&mut self, work_phase: WorkPhase, session: SessionId) {
         // Items come about as fast as they are taken, so that the queue is empty at times.
         if self.machines[MAIN].is_none() && work_phase == WorkPhase::Busy && self.rng.percent(15) {
             self.put(self.token());
@@ -297,7 +299,11 @@ impl RecipeClient {
             && is_ready
             && self.acknowledging.is_none()
         {
-            self.acknowledging = Some(String::from_utf8_lossy(&item.data).into_owned());
+            // An earlier consumer of this session may have failed to acknowledge the same item.
+            let write = Write::Acknowledgement(session.0, item.name.clone());
+            self.outcomes
+                .push(Outcome::Wrote(write.clone(), Report::Unknown));
+            self.acknowledging = Some((String::from_utf8_lossy(&item.data).into_owned(), write));
             self.outcomes.push(Outcome::Took(item));
             consumer.acknowledge();
         } else if work_phase == WorkPhase::Busy && self.rng.percent(3) {
@@ -381,7 +387,7 @@ impl RecipeClient {
         if self.machines[MAIN].is_none() && self.wants_round(work_phase) {
             let (token, acl) = (self.token(), Acl::open().to_vec());
             let addition = Addition::new(COUNTER, form, 1, &token, acl);
-            self.start(MAIN, Machine::Addition(addition));
+            self.start(MAIN, Machine::Addition(addition, token));
         }
     }
 }

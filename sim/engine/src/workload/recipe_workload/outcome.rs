@@ -3,7 +3,7 @@
 use crate::ensemble::Ensemble;
 use crate::host::Host;
 use crate::workload::Workload;
-use crate::workload::recipe_client::{COUNTER, RecipeClient, RecipeKind, TREE};
+use crate::workload::recipe_client::{COUNTER, RecipeKind, TREE};
 use recipes::Form;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
@@ -48,7 +48,7 @@ impl Workload {
 
     /// Reads the counter as kazoo and Curator do, without the recipe's own reader.
     fn wrong_counter(&self, form: Form, ensemble: &Ensemble) -> Option<Violation> {
-        let highest = *self.recipe_workload.counter_values.last()?;
+        let additions = Some(self.recipe_workload.writes.additions).filter(|it| *it > 0)?;
         let (_, data) = self.stored(COUNTER, ensemble).unwrap_or_default();
         let number = if form == Form::Int {
             data[..]
@@ -61,11 +61,10 @@ impl Workload {
         } else {
             String::from_utf8_lossy(&data).parse().ok()
         };
-        let started: u64 = self.recipe_clients().map(RecipeClient::additions).sum();
-        let possible = highest..=started.cast_signed();
-        let is_right = number.is_some_and(|number| possible.contains(&number));
         Rule::CounterValue.checked();
-        (!is_right).then(|| Rule::CounterValue.violated(format!("the counter holds \"{}\", which does not encode a number from {highest} to {started}", data.escape_ascii())))
+        let data = data.escape_ascii();
+        let seen = format!("the counter holds \"{data}\", which does not encode {additions}");
+        (number != Some(additions)).then(|| Rule::CounterValue.violated(seen))
     }
 
     /// The `mzxid` and data of a znode.

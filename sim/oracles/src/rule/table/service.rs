@@ -427,8 +427,8 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "all enter a double barrier together, and leave together"
             "every step, as R1";
         CountedOnce R9 Safety "counted once"
-            "each addition to a counter counts once"
-            "every sum: no two are equal, and none is above the number of additions";
+            "no two additions to a counter give the same sum"
+            "every sum";
         Revocation R10 Safety "revocation"
             "a holder sees a revocation only if one was requested"
             "every revocation";
@@ -439,7 +439,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
             "a cache of depth 0, of depth 2 or without a limit has exactly the nodes down to its depth, with their latest data"
             "as L1, against a server's tree";
         CounterValue R13 Liveness "counter value"
-            "a counter is stored as text, in four bytes or in eight, and is at least the highest sum and at most the number of additions"
+            "a counter stores the number of its committed additions as text, in four bytes or in eight"
             "as R12";
         SessionLease R14 Safety "session lease"
             "no session expires during its client's session lease"
