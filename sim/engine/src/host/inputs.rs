@@ -229,6 +229,9 @@ impl Host {
         cx: &mut Context<'_>,
     ) -> Result<Step, Violation> {
         if step == Step::Alive {
+            if let Some(crash) = self.take_clean_stop(cx) {
+                return self.stop_cleanly(crash, cx);
+            }
             self.charge_work(cx)?;
             self.check_memory(cx)?;
             self.check_invariants()?;

@@ -3,6 +3,7 @@
 //! kinds there.
 
 use super::{ConnKind, Context, Host, Step, catch_panic};
+use crate::host::clean_stop::is_clean;
 use crate::host::notices::notice_text;
 use replica::io::Output;
 use replica::{Notice, PeerPort, Reading};
@@ -37,8 +38,8 @@ impl Host {
             self.records.output(&output);
             if is_crash_point(&output) {
                 match &mut self.crash_at_output {
-                    Some((0, crash)) => return Ok(Step::Crashes(*crash)),
-                    Some((left, _)) => *left -= 1,
+                    Some((0, crash)) if !is_clean(*crash, cx) => return Ok(Step::Crashes(*crash)),
+                    Some((left, _)) => *left = left.saturating_sub(1),
                     None => {}
                 }
                 self.effects += 1;

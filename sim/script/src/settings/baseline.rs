@@ -77,6 +77,7 @@ impl Default for Settings {
             never_used_ms: None,
             has_absences: false,
             interrupted_percent: 0,
+            stops_cleanly: false,
             frame_cuts_percent: 0,
             sizes_near_limits: false,
             client_request_bytes: None,

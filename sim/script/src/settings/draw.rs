@@ -277,6 +277,7 @@ impl Settings {
             settings.add_bursts(seed);
             settings.add_memory_limits(seed);
             settings.add_deployment(seed);
+            settings.stops_cleanly = Substream::CleanStops.rng(seed).percent(50);
         }
         if is_general || [Profile::Quiet, Profile::Beyond].contains(&profile) {
             settings.add_security(seed, profile);

@@ -41,6 +41,7 @@ pub(super) enum Substream {
     LinearizableReads = 90,
     FailingWrites = 91,
     Surroundings = 92,
+    CleanStops = 0xc15,
     Coincidences = 0x71e,
     Boundaries = 117,
     Deployment = 0xde9,
