@@ -19,7 +19,7 @@ use super::recipe_workload::{Report, Write};
 use client_core::{ClientError, ClientRequest, EventKind, Response, Ticket, WatchedEvent};
 use recipes::{
     Addition, Ask, Attendance, Cache, Claim, Consumer, Contender, Delivery, Gate, Input, Item,
-    Lease, Output, Participant, Presence, Producer, Recipe, Seat, Standing, Sum,
+    Lease, Output, Participant, Presence, Producer, Recipe, Seat, Standing, Sum, Transaction,
 };
 use sim_environment::Rng;
 use sim_oracles::rule::Rule;
@@ -42,6 +42,7 @@ enum Machine {
     Participant(Participant),
     /// With its token.
     Addition(Addition, String),
+    Transaction(Transaction, String),
     SingleRequest(SingleRequest),
 }
 
@@ -57,6 +58,7 @@ impl Machine {
             Machine::Gate(machine) => machine,
             Machine::Participant(machine) => machine,
             Machine::Addition(machine, _) => machine,
+            Machine::Transaction(machine, _) => machine,
             Machine::SingleRequest(machine) => machine,
         }
     }
@@ -308,6 +310,7 @@ impl RecipeClient {
             | Machine::Cache(_)
             | Machine::Gate(_)
             | Machine::Addition(..)
+            | Machine::Transaction(..)
             | Machine::SingleRequest(_) => None,
         })
     }
@@ -374,6 +377,7 @@ impl RecipeClient {
                 | Machine::Producer(..)
                 | Machine::Consumer(_)
                 | Machine::Addition(..)
+                | Machine::Transaction(..)
         );
         match machine {
             Machine::Consumer(consumer) => {
@@ -400,6 +404,7 @@ impl RecipeClient {
             | Machine::BarrierOwner(..)
             | Machine::Cache(_)
             | Machine::Gate(_)
+            | Machine::Transaction(..)
             | Machine::Participant(_) => {}
         }
     }

@@ -3,7 +3,7 @@
 
 use super::{Machine, Outcome, RecipeClient, Report, Write};
 use client_core::{ClientError, ErrorCode, PartError, Response};
-use recipes::{Attendance, Delivery, Seat, Standing, Sum, Tenure};
+use recipes::{Attendance, Delivery, Seat, Standing, Sum, Tenure, Verdict};
 use sim_oracles::rule::Rule;
 
 /// Whether every recipe must get over this error.
@@ -56,6 +56,9 @@ impl Machine {
             Machine::Gate(machine) => machine.outcome()?.err(),
             Machine::Participant(machine) => failure!(machine.attendance(), Attendance::Failed),
             Machine::Addition(machine, _) => failure!(machine.sum()?, Sum::Failed),
+            Machine::Transaction(machine, _) => {
+                failure!(machine.verdict()?, Verdict::Failed).copied()
+            }
             Machine::SingleRequest(_) => None,
         }
     }
@@ -64,6 +67,7 @@ impl Machine {
 impl RecipeClient {
     /// Passes on what a machine says about its write, when it or its session is over.
     pub(super) fn report_write(&mut self, machine: &Machine) {
+        let mut is_refused = false;
         let (write, is_done) = if let Machine::Producer(producer, data) = machine {
             (
                 Write::Put(data.clone()),
@@ -74,6 +78,10 @@ impl RecipeClient {
                 Write::Transaction(token.clone()),
                 matches!(addition.sum(), Some(Sum::Is(_))),
             )
+        } else if let Machine::Transaction(transaction, token) = machine {
+            let is_done = matches!(transaction.verdict(), Some(Verdict::Committed { .. }));
+            is_refused = matches!(transaction.verdict(), Some(Verdict::Refused { .. }));
+            (Write::Transaction(token.clone()), is_done)
         } else if let Machine::Consumer(consumer) = machine
             && let Some((data, write)) = self.acknowledging.take()
         {
@@ -84,6 +92,7 @@ impl RecipeClient {
         };
         let report = match machine.failure() {
             None if is_done => Report::Done,
+            None if is_refused => Report::Failed,
             None | Some(ClientError::ConnectionLoss | ClientError::UnknownCode(_)) => {
                 Report::Unknown
             }

@@ -6,9 +6,10 @@ use super::{MAIN, Machine, Outcome, READER, RecipeClient, SINGLE_REQUEST};
 use crate::workload::recipe_client::last_item::LastItem;
 use crate::workload::recipe_client::single_request::deletion;
 use crate::workload::recipe_workload::{Report, Write};
+use client_core::MultiOp;
 use recipes::{
     Addition, Attendance, Cache, Claim, Consumer, Contender, Delivery, Form, Gate, Lease,
-    Participant, Place, Pool, Presence, Producer, Seat, Standing, Tenure,
+    Participant, Place, Pool, Presence, Producer, Seat, Standing, Tenure, Transaction,
 };
 use sim_environment::Rng;
 use zk_types::{Acl, SessionId};
@@ -46,7 +47,7 @@ pub(crate) enum RecipeKind {
     Barrier,
     /// The clients enter and leave a double barrier together.
     DoubleBarrier,
-    /// The clients add to a counter.
+    /// The clients add to a counter, and commit other transactions.
     Counter(Form),
 }
 
@@ -386,6 +387,19 @@ impl RecipeClient {
     fn use_counter(&mut self, form: Form, work_phase: WorkPhase) {
         if self.machines[MAIN].is_none() && self.wants_round(work_phase) {
             let (token, acl) = (self.token(), Acl::open().to_vec());
+            if work_phase == WorkPhase::Busy && self.rng.percent(25) {
+                // Without a version, only the marker prevents a second commit. Most with one fail.
+                let version = self.rng.pick(&[None, None, Some(1)]);
+                let (path, data) = ("/recipes".to_owned(), None);
+                let ops = vec![MultiOp::SetData {
+                    path,
+                    data,
+                    version,
+                }];
+                let directory = format!("{COUNTER}/{}", self.started / 8 % 16);
+                let transaction = Transaction::new(&directory, &token, ops, acl);
+                return self.start(MAIN, Machine::Transaction(transaction, token));
+            }
             let addition = Addition::new(COUNTER, form, 1, &token, acl);
             self.start(MAIN, Machine::Addition(addition, token));
         }

@@ -82,6 +82,6 @@ fn identify(session: i64, part: &Change) -> Option<Write> {
             String::from_utf8_lossy(node.data.as_ref()?).into(),
         ));
     }
-    let marker = node.path.strip_prefix(COUNTER)?.strip_prefix("/_t_")?;
+    let (_, marker) = node.path.strip_prefix(COUNTER)?.split_once("/_t_")?;
     Some(Write::Transaction(marker.split('-').next()?.to_owned()))
 }
