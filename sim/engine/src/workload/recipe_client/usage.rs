@@ -222,10 +222,13 @@ impl RecipeClient {
     /// Starts to acquire the lock, on half of the turns.
     pub(super) fn contend(&mut self, claim: Claim, work_phase: WorkPhase) {
         if self.wants_round(work_phase) && self.rng.percent(50) {
+            // It is unique, but often the beginning of a rival's token.
+            let tail =
+                "x".repeat(1 + 4 * self.index + usize::try_from(self.started % 4).expect("small"));
             let place = Place {
                 directory: LOCK.to_owned(),
                 claim,
-                token: self.token(),
+                token: format!("{}{tail}", self.started / 4),
                 data: Vec::new(),
                 acl: Acl::open().to_vec(),
             };
