@@ -260,6 +260,11 @@ impl RecipeClient {
         let Some(Machine::Lease(lease)) = &mut self.machines[MAIN] else {
             if wants_round && self.rng.percent(50) {
                 let pool = match layout {
+                    // A client that has had a lease knows that the size is stored, so another size
+                    // must be refused. Only Curator's directory can be deleted with its size.
+                    Layout::Kazoo if self.rounds_done > 0 && self.rng.percent(15) => {
+                        Pool::new(SEMAPHORE, size + 1)
+                    }
                     Layout::Kazoo => Pool::new(SEMAPHORE, size),
                     Layout::Curator => Pool::of_curator(SEMAPHORE, size),
                 };
