@@ -183,7 +183,6 @@ impl Links {
         self.record_process(server, &handshake.process);
         let link = self.links.get_mut(&id).expect("the link is open");
         link.history_id = super::history::outline_in(handshake).and_then(|outline| outline.id());
-        link.peer_version = Some(handshake.version);
         self.compare_versions(id, handshake);
         if let Purpose::QuorumIn { protocol, .. } = self.links[&id].purpose {
             self.accept_learner(id, protocol, handshake);

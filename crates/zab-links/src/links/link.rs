@@ -16,8 +16,6 @@ pub(super) struct Link {
     pub(super) history_id: Option<HistoryId>,
     /// Whether a message of the protocol has arrived.
     pub(super) has_message: bool,
-    /// The version in the handshake of the peer that dialled this link, once it is admitted.
-    pub(super) peer_version: Option<u16>,
     /// See [`super::Links::on_configured_dial`].
     pub(super) is_configured: bool,
     /// Whether the other server has shown a quorum password, a Kerberos ticket or a trusted

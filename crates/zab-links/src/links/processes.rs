@@ -154,13 +154,6 @@ impl Links {
             .is_some_and(|known| known.incarnation == process.incarnation)
     }
 
-    /// The lowest version of the peer protocol on the admitted links that `server` has dialled.
-    #[doc(hidden)]
-    pub fn peer_version(&self, server: ServerId) -> Option<u16> {
-        let links = self.links_from(server);
-        links.filter_map(|id| self.links[&id].peer_version).min()
-    }
-
     pub(super) fn links_from(&self, server: ServerId) -> impl Iterator<Item = LinkId> {
         let links = self
             .links
