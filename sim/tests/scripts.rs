@@ -9,10 +9,7 @@ fn recorded(seed: u64, profile: Profile) -> Script {
 
 #[test]
 fn a_recorded_script_is_the_same_run() {
-    for profile in Profile::ALL
-        .into_iter()
-        .filter(|it| *it != Profile::Recipes)
-    {
+    for profile in Profile::with_settings().filter(|it| *it != Profile::Recipes) {
         let is_cheap = matches!(profile, Profile::Lite | Profile::Focus | Profile::Operator);
         let seeds = if is_cheap { 4 } else { 1 };
         for seed in 0..seeds {

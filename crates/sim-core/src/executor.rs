@@ -1,9 +1,11 @@
 //! Runs the async tasks of one simulated process, in an order that the seed decides.
 
 mod boundary;
+mod killed;
 mod runtime;
 
 pub use self::boundary::{Boundary, ThreadWatch};
+pub(crate) use self::killed::collecting_killed_tasks;
 pub use self::runtime::{Dialler, TaskClock, TaskRuntime, true_wall_start};
 
 use self::boundary::Wakes;
@@ -118,18 +120,11 @@ impl Executor {
     }
 
     /// Ends the tasks without running a destructor, which could flush a buffer or release a lease.
-    #[expect(
-        clippy::mem_forget,
-        reason = "a future cannot be freed without running its destructors"
-    )]
     pub fn kill(mut self) {
-        mem::forget(mem::take(&mut self.tasks));
         let requests = self.runtime.mailbox().requests.take();
-        for request in requests.into_iter().flatten() {
-            if let Request::Spawn(task) = request {
-                mem::forget(task);
-            }
-        }
+        let spawned = requests.into_iter().flatten();
+        let spawned = Vec::from_iter(spawned.filter(|it| matches!(it, Request::Spawn(_))));
+        killed::keep(Box::new((mem::take(&mut self.tasks), spawned)));
     }
 
     /// Polls tasks until all are waiting, and returns the next deadline. `serve` comes before and

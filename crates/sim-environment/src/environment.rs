@@ -70,6 +70,8 @@ pub struct Environment {
     /// The machine that is in the middle of a batch.
     running: Option<usize>,
     trace_hash: u64,
+    events: u64,
+    faults: u64,
 }
 
 struct Machine {
@@ -162,6 +164,8 @@ impl Environment {
             stopped: VecDeque::new(),
             running: None,
             trace_hash: 0,
+            events: 0,
+            faults: 0,
         };
         for _ in 0..servers {
             let server = environment.add_machine();
@@ -231,6 +235,11 @@ impl Environment {
         self.trace_hash
     }
 
+    /// How many events the machines have had so far, and how many faults have taken effect.
+    pub fn events_and_faults(&self) -> (u64, u64) {
+        (self.events, self.faults)
+    }
+
     /// The next event and its machine. Returns `None` once the time is `until` and nothing more is
     /// due.
     pub fn next(&mut self, until: Micros) -> Option<(usize, Event)> {
@@ -241,6 +250,7 @@ impl Environment {
             if let Some(machine) = self.running
                 && let Some(event) = self.next_of_batch(machine)
             {
+                self.events += 1;
                 return Some((machine, event));
             }
             self.flush_network();

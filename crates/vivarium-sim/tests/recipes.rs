@@ -1,11 +1,7 @@
 //! With their defaults, the recipes give no wrong result in silence.
 
-use crate::consistency::jobs::{random, unique};
 use futures::future::join_all;
-use proptest::test_runner::Config;
 use std::assert_matches;
-use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use vivarium_client::recipes::{
     Barrier, CachedTree, Counter, Discovery, DoubleBarrier, Election, Group, Instance, Lock, Queue,
@@ -15,7 +11,7 @@ use vivarium_client::runtime::{sleep, timeout};
 use vivarium_client::{
     Acl, Client, ClientError, ConnectSettings, CreateMode, ErrorCode, Perms, RecipeError, ZnodePath,
 };
-use vivarium_sim::{Fault, Simulation, Step, Workload, incidents, proptest};
+use vivarium_sim::{Fault, Simulation};
 
 const SECOND: Duration = Duration::from_secs(1);
 /// The machine of `block_on`, in a simulation without applications.
@@ -383,69 +379,4 @@ fn a_registration_keeps_its_name_and_id() {
         assert_eq!((updated.name, updated.id), (first.name, first.id));
         assert_eq!(updated.address.as_deref(), Some("new"));
     });
-}
-
-#[derive(Default)]
-struct Seen {
-    /// The items whose outcome is known, and whether they were queued.
-    puts: RefCell<BTreeMap<String, bool>>,
-    /// The sizes with which a lease was granted.
-    sizes: RefCell<BTreeSet<usize>>,
-}
-
-fn check_recipes(seed: u64, steps: &[Step]) {
-    let mut workload = Workload::new(seed, Seen::default());
-    workload.once(async move |client, _| {
-        client
-            .set_acl("/node", &[world("cdr")], None)
-            .await
-            .map(drop)
-    });
-    workload.clients(2, async |client, seen: &Seen| {
-        let item = unique();
-        let put = Queue::new(client, "/node/q").put(item.as_bytes()).await;
-        if !put.as_ref().is_err_and(|it| it.is_outcome_unknown()) {
-            seen.puts.borrow_mut().insert(item, put.is_ok());
-        }
-        put
-    });
-    workload.clients(2, async |client, seen: &Seen| {
-        let size = 1 + random(2);
-        match Semaphore::new(client, "/node/s", size).acquire().await {
-            Ok(_) => drop(seen.sizes.borrow_mut().insert(size)),
-            Err(error) if matches!(error.cause, ClientError::Recipe(_)) => {}
-            Err(error) => return Err(error),
-        }
-        Ok(())
-    });
-    workload.run(steps);
-    workload.once(async move |client, seen| {
-        let puts = seen.puts.take();
-        client.sync("/").await?;
-        let mut items = BTreeSet::new();
-        for path in &client.subtree("/node").await?[1..] {
-            match client.get_acl(path).await {
-                Err(error) if error.code() == Some(ErrorCode::NoNode) => {}
-                read => assert_eq!(read?.0, [world("cdr")], "{path} has another ACL"),
-            }
-            if path.starts_with("/node/q/entries/") {
-                let item = String::from_utf8(client.get_data(path).await?.data).unwrap();
-                assert!(items.insert(item), "{path} is queued twice");
-            }
-        }
-        for (item, is_queued) in puts {
-            assert_eq!(items.contains(&item), is_queued, "{item}");
-        }
-        assert!(seen.sizes.borrow().len() < 2, "a semaphore has two sizes");
-        Ok(())
-    });
-}
-
-proptest! {
-    #![proptest_config(Config::with_cases(10))]
-
-    #[test]
-    fn items_acls_and_sizes_hold_under_faults(seed: u64, steps in incidents(4..8)) {
-        check_recipes(seed, &steps);
-    }
 }

@@ -91,10 +91,14 @@ pub enum Profile {
     Crowd,
     /// A quorum stays up but is slow for good, and must serve while that lasts.
     Degraded,
+    /// `zab-node` with `zab-driver`, in the test kit `sim-core`.
+    Nodes,
+    /// `vivarium-client` and its recipes, in the test kit `vivarium-sim`.
+    Client,
 }
 
 impl Profile {
-    pub const ALL: [Profile; 12] = [
+    pub const ALL: [Profile; 14] = [
         Profile::Focus,
         Profile::Swarm,
         Profile::Quiet,
@@ -107,17 +111,31 @@ impl Profile {
         Profile::Neighbours,
         Profile::Crowd,
         Profile::Degraded,
+        Profile::Nodes,
+        Profile::Client,
     ];
 
     /// The profiles that `fleet` runs.
-    pub const FLEET: [Profile; 12] = Profile::ALL;
+    pub const FLEET: [Profile; 14] = Profile::ALL;
+
+    /// Whether a test kit plays its runs. They have no [`Settings`](crate::settings::Settings),
+    /// scripts or traces.
+    pub fn uses_a_kit(self) -> bool {
+        matches!(self, Profile::Nodes | Profile::Client)
+    }
+
+    /// The profiles that use no kit.
+    pub fn with_settings() -> impl Iterator<Item = Profile> {
+        Profile::ALL.into_iter().filter(|it| !it.uses_a_kit())
+    }
 
     /// Whether its runs have scripts, and noise that can differ when they are played.
     pub fn can_vary_noise(self) -> bool {
-        !matches!(
-            self,
-            Profile::Recipes | Profile::Operator | Profile::Neighbours
-        )
+        !self.uses_a_kit()
+            && !matches!(
+                self,
+                Profile::Recipes | Profile::Operator | Profile::Neighbours
+            )
     }
 
     /// The profile's name on a command line.
@@ -135,6 +153,8 @@ impl Profile {
             Profile::Neighbours => "neighbours",
             Profile::Crowd => "crowd",
             Profile::Degraded => "degraded",
+            Profile::Nodes => "nodes",
+            Profile::Client => "client",
         }
     }
 }
@@ -147,7 +167,7 @@ impl fmt::Display for Profile {
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "there is no profile {0:?}; there are focus, swarm, quiet, lite, hostile, beyond, recipes, migration, operator, neighbours, crowd and degraded"
+    "there is no profile {0:?}; there are focus, swarm, quiet, lite, hostile, beyond, recipes, migration, operator, neighbours, crowd, degraded, nodes and client"
 )]
 pub struct UnknownProfile(pub String);
 

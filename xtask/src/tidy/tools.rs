@@ -5,7 +5,7 @@ use anyhow::Result;
 use xtask::{cargo, cargo_for_example, root, run, target};
 
 /// The packages with `publish = false`.
-const UNPUBLISHED: [&str; 20] = [
+const UNPUBLISHED: [&str; 21] = [
     "apache-convert",
     "fuzz-targets",
     "load",
@@ -13,6 +13,7 @@ const UNPUBLISHED: [&str; 20] = [
     "shell-smol",
     "sim",
     "sim-engine",
+    "sim-kits",
     "sim-model",
     "sim-neighbours",
     "sim-oracles",

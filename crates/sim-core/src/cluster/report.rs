@@ -117,6 +117,8 @@ impl fmt::Display for Timeline {
 
 impl<M: StateMachine> Drop for Cluster<M> {
     fn drop(&mut self) {
+        let (requests, commits) = (self.outcomes.len(), self.oracle.history.len());
+        property::note_totals(&self.environment, requests as u64, commits as u64);
         // The test may have caught a failed check, and so have ended early.
         let has_failed = self.timeline.is_reported.get();
         if !has_failed {

@@ -17,6 +17,7 @@ impl<M: Checkable> Cluster<M> {
             Shown::Always,
             format!("** all wall clocks step by {millis:+} ms"),
         );
+        self.oracle.advanced += by;
         let last = self.oracle.history.last().map(|it| it.context.elapsed);
         self.elapsed_min = self.elapsed_min.max(last.unwrap_or_default()) + by;
         for node in 0..self.hosts.len() {

@@ -155,6 +155,10 @@ impl<'a> Search<'a> {
         !matches!(self.phase, Phase::Inconclusive)
     }
 
+    pub(super) fn failed_check(&self) -> Option<String> {
+        self.smallest.as_ref()?.failed_check.clone()
+    }
+
     pub(super) fn inputs(&self) -> String {
         let smallest = self.smallest.as_ref().map(|it| it.inputs.clone());
         smallest.unwrap_or_else(|| self.test.describe())

@@ -20,6 +20,7 @@ impl Environment {
         );
         let applies = self.obstacle(fault).is_none() && self.applies(fault);
         if applies {
+            self.faults += u64::from(fault != Fault::Heal);
             self.apply(fault);
         }
         applies

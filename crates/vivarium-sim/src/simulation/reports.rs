@@ -2,7 +2,7 @@
 
 use super::Simulation;
 use crate::timeline::seconds;
-use sim_core::internal::report;
+use sim_core::internal::{note_totals, report};
 use std::mem;
 
 impl Simulation {
@@ -61,6 +61,8 @@ impl Drop for Simulation {
     fn drop(&mut self) {
         // An application's panic can end a run before the next row is due.
         self.timeline.note_lapses(self.environment.now());
+        let (sent, acknowledged) = (self.timeline.writes_sent, self.timeline.writes_acknowledged);
+        note_totals(&self.environment, sent, acknowledged);
         let (work, names) = (self.work(), self.names());
         let (timeline, script) = (mem::take(&mut self.timeline), mem::take(&mut self.script));
         let (seed, now) = (script.seed, seconds(self.environment.now()));

@@ -193,7 +193,8 @@ mod tests {
 
     #[test]
     fn a_run_with_the_defaults_has_the_shipped_settings() {
-        let runs = (0..40).flat_map(|seed| Profile::ALL.map(|it| Settings::draw(seed, it)));
+        let runs = (0..40)
+            .flat_map(|seed| Profile::with_settings().map(move |it| Settings::draw(seed, it)));
         for settings in runs.filter(|settings| settings.has_defaults) {
             let server = server_settings(0, &settings);
             let shipped = replica::Settings::new(id(0));

@@ -97,6 +97,7 @@ impl Sizes {
                 ops: 1_250..=2_000,
                 faults: 24..=60,
             },
+            Profile::Nodes | Profile::Client => unreachable!("a kit's run has no settings"),
         }
     }
 }

@@ -47,7 +47,7 @@ pub(crate) fn run(options: &Options) -> ExitCode {
             Ok(false) => ExitCode::from(2),
             Err(error) => internal_error(error),
         },
-        Ok(None) => internal_error("the run cannot be recorded"),
+        Ok(None) => internal_error(diagrams::NO_TRACE),
         Err(error) => usage_error(error),
     }
 }

@@ -11,6 +11,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{fs, io};
 
+/// Why [`record`] may return nothing.
+pub(crate) const NO_TRACE: &str =
+    "the run cannot be recorded; `nodes` and `client` have no traces or diagrams";
+
 /// A page shows only this many of the last events.
 const PAGE_EVENTS: usize = 60_000;
 const DRAWING_ROWS: usize = 64;
@@ -53,6 +57,9 @@ impl Views {
 
 /// Runs a seed with full tracing. `mutant` names a deliberate bug to turn on, or is empty.
 pub(crate) fn record(options: &Options, mutant: &str) -> Option<Box<Trace>> {
+    if options.profile.uses_a_kit() {
+        return None;
+    }
     sim::activate(mutant);
     let report = sim::run(&Options {
         trace: Tracing::Full,

@@ -103,7 +103,7 @@ fn print_kill(mutant: &str, kill: &Report, options: &Options) -> io::Result<()> 
     }
     if !options.views.is_empty() {
         let trace = diagrams::record(&kill.options(), mutant);
-        let trace = trace.ok_or_else(|| io::Error::other("the run cannot be recorded"))?;
+        let trace = trace.ok_or_else(|| io::Error::other(diagrams::NO_TRACE))?;
         diagrams::show(&trace, &options.views)?;
     }
     if has_story {

@@ -122,7 +122,7 @@ fn run_seeds(seeds: Seeds, options: &Options, mode: Mode) -> io::Result<Verdict>
     if !options.views.is_empty() {
         let seed = failures.first().map_or(first, |report| report.seed);
         let trace = diagrams::record(&run_of(seed), "");
-        let trace = trace.ok_or_else(|| io::Error::other("the run cannot be recorded"))?;
+        let trace = trace.ok_or_else(|| io::Error::other(diagrams::NO_TRACE))?;
         diagrams::show(&trace, &options.views)?;
     }
     let Some(failure) = failures.first() else {
@@ -156,7 +156,10 @@ fn print_one(report: &Report) {
         None => println!("Passed: {run}"),
     }
     if !report.failed() {
-        let settings = sim::drawn(&report.options());
+        let settings = match profile.uses_a_kit() {
+            true => report.drawn.clone(),
+            false => sim::drawn(&report.options()),
+        };
         print!("{}", wrapped("Setup: ", &settings));
     }
     println!(

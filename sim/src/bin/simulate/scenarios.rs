@@ -195,6 +195,13 @@ fn shrink_and_print(shrinking: &ShrinkOptions) -> Result<ExitCode, String> {
         has_run_out = now() >= until;
         !has_run_out
     };
+    if options.profile.uses_a_kit() {
+        sim::activate(shrinking.mutant.as_deref().unwrap_or_default());
+        return Ok(print_steps(
+            &sim::run_kit(&options, has_time_left),
+            shrinking,
+        ));
+    }
     let shrunk = match &shrinking.mutant {
         Some(mutant) => sim::shrink_with_mutant(mutant, &options, has_time_left),
         None => sim::shrink(sim::record(&options).1, has_time_left, &mut |_| true),
@@ -203,10 +210,7 @@ fn shrink_and_print(shrinking: &ShrinkOptions) -> Result<ExitCode, String> {
         return Err("the seed fails, but its requests and faults pass as a scenario; examine it with `simulate replay`".to_owned());
     }
     let Some(mut shrunk) = shrunk else {
-        let seed = options.seed;
-        return Ok(usage_error(format!(
-            "seed {seed} does not fail, so there is nothing to reduce"
-        )));
+        return Ok(nothing_to_reduce(options.seed));
     };
     sim::activate(shrinking.mutant.as_deref().unwrap_or_default());
     shrunk
@@ -242,4 +246,26 @@ fn shrink_and_print(shrinking: &ShrinkOptions) -> Result<ExitCode, String> {
         );
     }
     Ok(exit(shrunk.report.verdict))
+}
+
+/// Prints the shrunk failure of a kit's run.
+fn print_steps(report: &sim::Report, shrinking: &ShrinkOptions) -> ExitCode {
+    if !report.failed() {
+        return nothing_to_reduce(report.seed);
+    }
+    println!("{}", failure::rule(report));
+    print!("{}", failure::details(&report.story));
+    if shrinking.out.is_some() {
+        println!(
+            "No file was written: a run of {} has no scenario.",
+            report.profile
+        );
+    }
+    exit(report.verdict)
+}
+
+fn nothing_to_reduce(seed: u64) -> ExitCode {
+    usage_error(format!(
+        "seed {seed} does not fail, so there is nothing to reduce"
+    ))
 }

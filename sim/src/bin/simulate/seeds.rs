@@ -102,6 +102,8 @@ pub(crate) fn profile() -> impl TypedValueParser<Value = Profile> {
             Profile::Neighbours => "two ensembles whose volumes, addresses and lists get mixed up",
             Profile::Crowd => "overload by dozens of clients, beside one that takes locks",
             Profile::Degraded => "a quorum that stays slow, and must serve all the same",
+            Profile::Nodes => "zab-node and zab-driver, with a service and its operator",
+            Profile::Client => "vivarium-client and all its recipes, with ACLs that change",
             Profile::Operator => {
                 "an operator who reconfigures, backs up, restores and makes mistakes"
             }

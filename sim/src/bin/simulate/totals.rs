@@ -154,11 +154,13 @@ pub(crate) fn wrapped(head: &str, list: &str) -> String {
 /// A run's faults: family, name and count.
 fn injected(report: &Report) -> impl Iterator<Item = (&'static str, &'static str, u64)> {
     static CATALOGUE: LazyLock<Vec<sim::CatalogueEntry>> = LazyLock::new(sim::catalogue);
-    FaultKind::names().filter_map(move |name| {
-        let times = report.faults.get(name).filter(|times| **times > 0)?;
-        let kind = CATALOGUE.iter().find(|kind| kind.counters.contains(&name));
-        Some((kind.map_or("Others", |kind| kind.family), name, *times))
-    })
+    FaultKind::names()
+        .chain([sim::KIT_FAULTS])
+        .filter_map(move |name| {
+            let times = report.faults.get(name).filter(|times| **times > 0)?;
+            let kind = CATALOGUE.iter().find(|kind| kind.counters.contains(&name));
+            Some((kind.map_or("Others", |kind| kind.family), name, *times))
+        })
 }
 
 #[cfg(test)]

@@ -179,31 +179,3 @@ fn without_a_majority_an_election_makes_no_other_state_right() {
         assert_eq!(cluster.leader(), Some(nodes[0]));
     }
 }
-
-#[cfg(mutants)]
-#[test]
-fn the_mutants_of_contradicted_nodes_are_killed() {
-    let table: fn() = nodes_that_differ_from_the_majority_or_else_the_leader_answer_nothing;
-    for (mutant, test, symptom) in [
-        ("contradicted-node-serves", table, "the wrong nodes refuse"),
-        ("leader-is-always-right", table, "the wrong nodes refuse"),
-        (
-            "contradicted-leader-stays",
-            table,
-            "a contradicted node leads",
-        ),
-        (
-            "election-ends-a-contradiction",
-            without_a_majority_an_election_makes_no_other_state_right,
-            "a second state is served",
-        ),
-    ] {
-        zk_types::activate_mutant(mutant);
-        let panic = catch_unwind(test).expect_err(mutant);
-        zk_types::activate_mutant("");
-        let text = panic.downcast_ref::<String>().map(String::as_str);
-        let report = text.or(panic.downcast_ref::<&str>().copied()).unwrap();
-        assert!(report.contains(symptom), "{mutant}: {report}");
-        println!("{mutant}: killed");
-    }
-}

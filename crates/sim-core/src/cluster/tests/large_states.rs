@@ -89,42 +89,6 @@ fn stay_idle(seed: u64, digest_ms: u64) {
     assert_eq!(events(&cluster, "leading"), [""; 0]);
 }
 
-/// A node that is new, or a voter that returns, needs a snapshot. No pause reaches `peer_timeout`.
-fn catch_up(seed: u64, [save, digest, restore]: [u64; 3]) {
-    let peer_timeout = ms(2_000.max(restore.max(save + digest) + 100));
-    let (voters, late) = Rng::new(seed, 0, 2).pick(&[(3, 0), (3, 3), (5, 4)]);
-    let mut cluster = builder(seed, voters)
-        .spare_nodes(usize::from(late == voters))
-        .settings(move |it| (it.peer_timeout, it.window_bytes) = (peer_timeout, 1 << 20))
-        .save_time(ms(save))
-        .digest_time(ms(digest))
-        .restore_time(ms(restore))
-        .build();
-    cluster.inflict(Fault::Crash(late));
-    cluster.run_until(cluster.recovery_max, |it| it.leader().is_some());
-    load(&mut cluster, Command::Keep);
-    cluster.run_for(ms(5_000));
-    forget_events(&mut cluster);
-    let leader = cluster.leader().unwrap();
-
-    cluster.inflict(Fault::Restart(late));
-    let deadline = cluster.environment.now() + cluster.recovery_max;
-    while !cluster.hosts[late].is_serving() && cluster.environment.now() < deadline {
-        cluster.submit_once(leader, Command::Fill(1));
-        cluster.run_for(ms(700));
-    }
-    let elections = events(&cluster, "leading").len();
-    let with_snapshots: Vec<_> = (0..cluster.hosts.len())
-        .filter(|node| *node != late && has_snapshot(&mut cluster, *node))
-        .collect();
-    // The log suffices if the leader has kept it for an interrupted synchronisation.
-    let are_spared = with_snapshots.iter().all(|node| *node == leader);
-    assert!(
-        cluster.hosts[late].is_serving() && elections == 0 && are_spared,
-        "one node caused {elections} elections, and snapshots at {with_snapshots:?}"
-    );
-}
-
 /// Runs until some moment of a snapshot that the leader takes for a voter, without which the others
 /// are no quorum. No pause reaches `peer_timeout`, which is returned too.
 fn reach_snapshot_for_a_voter(seed: u64) -> (Cluster<Tickets>, Duration) {
@@ -180,22 +144,12 @@ proptest! {
     }
 }
 
-/// Up to three failover timeouts.
-fn times() -> impl proptest::strategy::Strategy<Value = [u64; 3]> {
-    proptest::array::uniform3(0..3_000_u64)
-}
-
 proptest! {
     #![proptest_config(Config::with_cases(Config::default().cases.div_ceil(32)))]
 
     #[test]
     fn a_state_that_may_be_large_is_not_compared(seed: u64, digest_ms in 0..3_000_u64) {
         stay_idle(seed, digest_ms);
-    }
-
-    #[test]
-    fn a_node_that_lags_costs_one_snapshot_and_no_election(seed: u64, times in times()) {
-        catch_up(seed, times);
     }
 
     /// The commands are small, so nothing warns of the first digest.
@@ -224,9 +178,6 @@ fn the_search_kills_the_mutants_of_large_states() {
     };
     kill("large-state-is-compared", "a comparison took long", || {
         proptest!(fixed_search(16), |(seed: u64, time in 0..3_000_u64)| stay_idle(seed, time));
-    });
-    kill("snapshot-pause-not-announced", "one node caused", || {
-        proptest!(fixed_search(16), |(seed: u64, times in times())| catch_up(seed, times));
     });
 }
 

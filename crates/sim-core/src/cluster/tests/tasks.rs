@@ -2,9 +2,7 @@
 
 use super::*;
 use crate::Handles;
-use futures::future::join_all;
 use std::assert_matches;
-use std::cell::RefCell;
 use std::future::pending;
 use std::rc::Rc;
 use zab_driver::{Change, Error, StopReason, runtime, sleep, timeout};
@@ -242,7 +240,6 @@ fn a_report_says_how_to_see_what_it_leaves_out() {
     }
 }
 
-/// Its commands differ in size, so a node may reach either of its limits first.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Notes(u64);
 
@@ -253,73 +250,5 @@ impl StateMachine for Notes {
     fn apply(&mut self, _: String) -> u64 {
         self.0 += 1;
         self.0
-    }
-}
-
-/// Makes bursts of calls that exceed the node's limits, and gives up many of them. Returns the
-/// replies, and a hash of the run.
-fn serve(seed: u64, faults: &[Fault]) -> (Vec<u64>, u64) {
-    let mut cluster = Cluster::<Notes>::builder(seed, 3)
-        .settings(|it| (it.requests_max, it.request_bytes_max) = (6, 2_000))
-        .build();
-    let replies = Rc::new(RefCell::new(Vec::new()));
-    for node in 0..3 {
-        let replies = Rc::clone(&replies);
-        cluster.spawn_at(node, async move |node| {
-            let mut rng = Rng::new(u64::from(runtime::random_seed()[0]), 0, 0);
-            loop {
-                let calls = (0..rng.below(12)).map(|_| {
-                    let command = "x".repeat(rng.pick(&[0, 0, 400]));
-                    let limit = Duration::from_micros(rng.log_uniform(100, SECOND));
-                    timeout(limit, node.submit(command))
-                });
-                let answered = join_all(calls).await.into_iter().flatten().flatten();
-                replies.borrow_mut().extend(answered);
-                timeout(ms(rng.below(20)), node.read(|_| ())).await;
-                sleep(ms(rng.below(200))).await;
-            }
-        });
-    }
-    for fault in faults {
-        cluster.run_for(ms(400));
-        cluster.inflict(*fault);
-    }
-    cluster.settle();
-    assert!(all_different(&replies.borrow()));
-    (replies.take(), cluster.environment.trace_hash())
-}
-
-proptest! {
-    #![proptest_config(Config::with_cases(Config::default().cases.div_ceil(4)))]
-
-    #[test]
-    fn programs_that_give_up_survive_every_fault(seed: u64, faults in sim_core::faults(3, 0..12)) {
-        serve(seed, &faults);
-    }
-}
-
-#[test]
-fn the_seed_decides_a_run_with_tasks() {
-    let faults = [Fault::Crash(0), Fault::Heal, Fault::Pause(1)];
-    let first = serve(4, &faults);
-    assert!(!first.0.is_empty());
-    assert_eq!(first, serve(4, &faults));
-}
-
-#[cfg(mutants)]
-#[test]
-fn the_search_kills_the_mutants_of_the_driver() {
-    for (mutant, symptom) in [
-        ("dropped-call-is-not-cancelled", "has not cancelled it"),
-        ("refused-command-is-overtaken", "waits for its retry"),
-        ("newest-call-starts-first", "was overtaken"),
-    ] {
-        zk_types::activate_mutant(mutant);
-        let report = failure(|| {
-            proptest!(fixed_search(32), |(seed: u64, faults in sim_core::faults(3, 0..12))| { serve(seed, &faults); });
-        });
-        zk_types::activate_mutant("");
-        assert!(report.contains(symptom), "{mutant}: {report}");
-        println!("{mutant}: killed");
     }
 }

@@ -29,17 +29,6 @@ fn a_burst_of_slow_commands_causes_no_election() {
     }
 }
 
-#[cfg(mutants)]
-#[test]
-fn the_mutant_without_turns_is_killed() {
-    const MUTANT: &str = "node-applies-all-at-once";
-    zk_types::activate_mutant(MUTANT);
-    let outcome = catch_unwind(a_burst_of_slow_commands_causes_no_election);
-    zk_types::activate_mutant("");
-    assert!(outcome.is_err(), "{MUTANT} survives");
-    println!("{MUTANT}: killed");
-}
-
 proptest! {
     #![proptest_config(Config::with_cases(24))]
 

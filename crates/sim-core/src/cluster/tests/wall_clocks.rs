@@ -97,14 +97,3 @@ fn time_passes_after_a_clock_that_was_a_year_ahead() {
     let leader = cluster.leader().unwrap();
     assert!(cluster.wall_time(leader) < start + TEN_MINUTES);
 }
-
-#[cfg(mutants)]
-#[test]
-fn the_mutant_whose_time_stands_still_is_killed() {
-    const MUTANT: &str = "time-stands-still";
-    zk_types::activate_mutant(MUTANT);
-    let report = failure(time_passes_after_a_clock_that_was_a_year_ahead);
-    zk_types::activate_mutant("");
-    assert!(report.contains("do not pass"), "{report}");
-    println!("{MUTANT}: killed");
-}

@@ -2,7 +2,7 @@
 
 /// Defines the given rules, followed by these.
 #[rustfmt::skip]
-macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
+macro_rules! with_service_rules { ($($protocol:tt)*) => { with_node_rules! {
     $($protocol)*
     Clients {
         ConfirmedSync G5 History "confirmed sync"
@@ -468,6 +468,21 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { rules! {
         ReportedOutcome R22 History "reported outcome"
             "what a recipe reports as done was committed once, what it reports as failed never was, and nothing was committed twice"
             "every outcome of a recipe, against the committed history";
+        InheritedAcl R23 Safety "inherited ACL"
+            "a recipe's znodes get the ACL that their nearest ancestor has during the call, and only the caller gains a right"
+            "in `client`, after every call below a znode whose ACL changes";
+        LastingGuard R24 Liveness "lasting guard"
+            "a guard is held when it is acquired, and until a quarter of the session timeout after an outage begins"
+            "in `client`, every new guard, and every guard in a calm period and in the election or reconnect that ends it";
+        LossAnnounced R25 Safety "loss announced"
+            "`lost()` returns as soon as `is_held()` is false, and no sooner"
+            "in `client`, twenty times a second for every guard";
+        KeptZnode R26 Liveness "kept znode"
+            "a kept node and a registration exist with their latest data, whatever has happened to their sessions"
+            "in `client`, after the faults";
+        QueueOrder R27 Safety "queue order"
+            "a consumer gets the oldest item with the lowest priority number"
+            "in `client`, every item of a queue with one user";
     }
     Operator {
         RequestedMembers O1 Safety "requested members"

@@ -51,7 +51,7 @@ mod tests {
 
     #[test]
     fn at_least_a_third_of_each_profile_has_the_defaults() {
-        for profile in Profile::ALL {
+        for profile in Profile::with_settings() {
             let runs = (0..600).map(|seed| Settings::draw(seed, profile));
             let count = runs.filter(|settings| settings.has_defaults).count();
             assert!(count >= 200, "{profile}: {count} of 600");

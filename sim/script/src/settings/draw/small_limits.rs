@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn about_half_of_each_profile_has_small_limits() {
-        for profile in Profile::ALL {
+        for profile in Profile::with_settings() {
             let runs = (0..600).map(|seed| Settings::draw(seed, profile));
             let count = runs.filter(|it| !it.sizes.are_shipped()).count();
             assert!((240..360).contains(&count), "{profile}: {count} of 600");

@@ -105,10 +105,12 @@ impl Failure {
     }
 
     pub(super) fn shrink_command(&self) -> String {
-        format!(
-            "cargo xtask simulate shrink {} --out found.zks",
-            self.options()
-        )
+        let out = if self.runs[0].0.uses_a_kit() {
+            ""
+        } else {
+            " --out found.zks"
+        };
+        format!("cargo xtask simulate shrink {}{out}", self.options())
     }
 
     /// The rule's id and name, and the command.

@@ -1,0 +1,39 @@
+//! What the simulator's profile `nodes` needs beyond a user's test. It has no stable API.
+
+use super::oracle::Entry;
+use super::{Checkable, Cluster};
+use std::time::Duration;
+
+#[doc(hidden)]
+impl<M: Checkable> Cluster<M> {
+    /// The commands that any node has applied, in their order.
+    pub fn committed(&self) -> &[Entry<M>] {
+        &self.oracle.history
+    }
+
+    /// A running node's state, even if the node would not show it.
+    pub fn peek(&self, node: usize) -> Option<&M> {
+        self.hosts[node].node.as_ref()?.state()
+    }
+
+    /// Lets the nodes report that their states differ.
+    pub fn tolerate_differences(&mut self) {
+        self.tolerates_differences = true;
+    }
+
+    /// As [`super::ClusterBuilder::apply_time`], for one node.
+    pub fn set_apply_time(&mut self, node: usize, time: Duration) {
+        self.hosts[node].apply_time = super::settings::micros(time);
+    }
+
+    /// As `zab_driver::Builder::change_capacity`, for the drivers that start from now on.
+    pub fn set_change_capacity(&mut self, changes: usize) {
+        self.feed_limits.changes = changes;
+    }
+
+    /// Ends all faults, and runs until all nodes serve and every request has an outcome.
+    pub fn recover(&mut self) {
+        self.heal();
+        self.run_until(self.environment.now() + self.recovery_max, Self::is_healthy);
+    }
+}
