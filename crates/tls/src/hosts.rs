@@ -26,6 +26,12 @@ impl Dns for Resolver {
         found.map(|address| address.ip()).collect()
     }
 
+    #[cfg(not(feature = "system"))]
+    fn name(&self, _: IpAddr) -> Option<String> {
+        None
+    }
+
+    #[cfg(feature = "system")]
     fn name(&self, address: IpAddr) -> Option<String> {
         self.allows_reverse
             .then(|| dns_lookup::lookup_addr(&address).ok())?

@@ -1,17 +1,21 @@
 #![forbid(unsafe_code)]
 #![doc = include_str!("../README.md")]
 
+#[cfg_attr(not(feature = "key-stores"), expect(dead_code, reason = "no BER"))]
 mod asn1;
 mod certificate;
 mod config;
 mod constraints;
+#[cfg(feature = "key-stores")]
 mod decrypt;
 mod error;
 mod expiry;
 #[doc(hidden)]
 pub mod fuzzing;
+#[cfg(feature = "key-stores")]
 mod hashes;
 mod hosts;
+#[cfg(feature = "key-stores")]
 mod jks;
 mod keys;
 mod names;
@@ -19,6 +23,7 @@ mod options;
 mod own;
 mod path;
 mod pem;
+#[cfg(feature = "key-stores")]
 mod pkcs12;
 mod policy;
 mod refusal;

@@ -1,7 +1,7 @@
 //! PEM files, read as leniently as Apache reads them: blocks need not start on a line of their own,
 //! lines may have any length, and text between blocks is ignored.
 
-use crate::asn1::{DerReader, SEQUENCE};
+use crate::asn1::DerReader;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use text_file::check_line;
@@ -50,8 +50,9 @@ pub(crate) fn certificates(text: &str) -> Result<Vec<Vec<u8>>, &'static str> {
 }
 
 /// A certificate from a JKS or PKCS #12 store, as DER. Java also accepts PEM there.
+#[cfg(feature = "key-stores")]
 pub(crate) fn stored_certificate(bytes: &[u8]) -> Result<Vec<u8>, &'static str> {
-    if bytes.first() == Some(&SEQUENCE) {
+    if bytes.first() == Some(&crate::asn1::SEQUENCE) {
         return Ok(bytes.to_vec());
     }
     let decoded = certificates(&String::from_utf8_lossy(bytes))?;

@@ -1,11 +1,10 @@
 //! Reads keys and certificates from key stores and trust stores.
 
-use crate::asn1::DerReader;
-use crate::certificate::Certificate;
 use crate::error::TlsError;
 use crate::options::{Password, Store, StoreKind};
-use crate::subject::canonical;
-use crate::{decrypt, jks, pem, pkcs12};
+use crate::pem;
+#[cfg(feature = "key-stores")]
+use crate::{asn1::DerReader, certificate::Certificate, decrypt, jks, pkcs12, subject::canonical};
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs1KeyDer, PrivateSec1KeyDer};
 use std::path::Path;
 use text_file::{as_utf8, decode, read_file, read_password};
@@ -25,7 +24,9 @@ pub(crate) struct StoreContents {
 
 enum Format {
     Pem,
+    #[cfg(feature = "key-stores")]
     Pkcs12,
+    #[cfg(feature = "key-stores")]
     Jks,
 }
 
@@ -51,22 +52,29 @@ impl StoreContents {
     }
 
     /// Java reads JKS and PKCS #12 under either name, and `keytool` writes PKCS #12 to any `.jks`.
-    fn format(&self) -> Format {
+    fn format(&self) -> Result<Format, &'static str> {
         match self.kind {
-            Some(StoreKind::Pem) | None => Format::Pem,
-            Some(StoreKind::Jks | StoreKind::Pkcs12) if jks::is_jks(&self.bytes) => Format::Jks,
-            Some(StoreKind::Jks | StoreKind::Pkcs12) => Format::Pkcs12,
+            Some(StoreKind::Pem) | None => Ok(Format::Pem),
+            #[cfg(feature = "key-stores")]
+            Some(StoreKind::Jks | StoreKind::Pkcs12) if jks::is_jks(&self.bytes) => Ok(Format::Jks),
+            #[cfg(feature = "key-stores")]
+            Some(StoreKind::Jks | StoreKind::Pkcs12) => Ok(Format::Pkcs12),
+            #[cfg(not(feature = "key-stores"))]
+            Some(StoreKind::Jks | StoreKind::Pkcs12) => Err(NEEDS_FEATURE),
         }
     }
 
     /// The keys that the password opens, in the order of the store.
     pub(crate) fn keys(&self) -> Result<Vec<KeyEntry>, &'static str> {
+        #[cfg(feature = "key-stores")]
         let password = self.password.as_deref().unwrap_or_default();
+        #[cfg(feature = "key-stores")]
         let entry = |key: Vec<u8>, chain| KeyEntry {
             chain,
             key: PrivateKeyDer::Pkcs8(key.into()),
         };
-        let (keys, locked_key): (Vec<KeyEntry>, _) = match self.format() {
+        let (keys, locked_key): (Vec<KeyEntry>, _) = match self.format()? {
+            #[cfg(feature = "key-stores")]
             Format::Jks => {
                 let keys = jks::read(&self.bytes, Some(password))?.keys;
                 let locked = (!keys.is_empty()).then_some(OTHER_PASSWORD);
@@ -75,6 +83,7 @@ impl StoreContents {
                     .map(|(key, chain)| Some(entry(key?, chain)));
                 (keys.flatten().collect(), locked)
             }
+            #[cfg(feature = "key-stores")]
             Format::Pkcs12 => {
                 let archive = pkcs12::read(&self.bytes, password)?;
                 let keys = archive.keys.into_iter().map(|key| {
@@ -100,13 +109,19 @@ impl StoreContents {
     fn key_of(&self, block: &pem::Block<'_>) -> Result<PrivateKeyDer<'static>, &'static str> {
         let password = self.password.as_deref();
         let password = password.ok_or("its private key is encrypted, and no password is set");
-        let mut key = block.decode()?;
-        if let Some(info) = block.header("DEK-Info") {
-            key = decrypt::decrypt_traditional(info, &key, password?)?;
-        } else if block.label == "ENCRYPTED PRIVATE KEY" {
-            let mut fields = DerReader::of(&key)?.inner()?;
-            key = decrypt::decrypt(fields.inner()?, fields.bytes()?, password?)?;
-        }
+        let key = block.decode()?;
+        let key = match block.header("DEK-Info") {
+            None if block.label != "ENCRYPTED PRIVATE KEY" => key,
+            #[cfg(feature = "key-stores")]
+            Some(info) => decrypt::decrypt_traditional(info, &key, password?)?,
+            #[cfg(feature = "key-stores")]
+            None => {
+                let mut fields = DerReader::of(&key)?.inner()?;
+                decrypt::decrypt(fields.inner()?, fields.bytes()?, password?)?
+            }
+            #[cfg(not(feature = "key-stores"))]
+            _ => return password.and(Err(NEEDS_FEATURE)),
+        };
         // Apache expects PKCS #8 under any label, so the content decides.
         Ok(match (PrivateKeyDer::try_from(&key[..]), block.label) {
             (Ok(known), _) => known.clone_key(),
@@ -119,14 +134,17 @@ impl StoreContents {
     /// The trusted certificates. They include the certificate of a key, but not the rest of its
     /// chain.
     pub(crate) fn trusted(&self) -> Result<Vec<Vec<u8>>, &'static str> {
+        #[cfg(feature = "key-stores")]
         let password = self.password.as_deref();
-        let trusted: Vec<_> = match self.format() {
+        let trusted: Vec<_> = match self.format()? {
+            #[cfg(feature = "key-stores")]
             Format::Jks => {
                 let entries = jks::read(&self.bytes, password)?;
                 let own = entries.keys.into_iter();
                 let own = own.filter_map(|(_, chain)| chain.into_iter().next());
                 entries.trusted.into_iter().chain(own).collect()
             }
+            #[cfg(feature = "key-stores")]
             Format::Pkcs12 => {
                 let archive = pkcs12::read(&self.bytes, password.unwrap_or_default())?;
                 // OpenSSL marks no certificate as trusted; in a store without keys all of them are.
@@ -148,6 +166,7 @@ impl StoreContents {
 
 /// Builds a key's chain, leaf first, by following issuer names. PKCS #12 stores certificates
 /// unordered.
+#[cfg(feature = "key-stores")]
 fn chain_of(key: &pkcs12::Entry, certificates: &[pkcs12::Entry]) -> Vec<Vec<u8>> {
     // As in Java, the ID counts before the alias. Among equals, the first certificate wins.
     let likeness = |entry: &&pkcs12::Entry| {
@@ -189,10 +208,14 @@ pub(crate) fn unusable<W: Into<String>>(path: &Path) -> impl FnOnce(W) -> TlsErr
     }
 }
 
+#[cfg(not(feature = "key-stores"))]
+const NEEDS_FEATURE: &str = "reading it needs the feature `key-stores` of the crate `tls`";
+#[cfg(feature = "key-stores")]
 const OTHER_PASSWORD: &str =
     "its private key has another password than the store; change it with `keytool -keypasswd`";
 
 #[cfg(test)]
+#[cfg(feature = "key-stores")]
 mod tests {
     use super::*;
     use crate::asn1::{OCTET_STRING, OID, SEQUENCE, encode};

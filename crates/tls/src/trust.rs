@@ -50,6 +50,12 @@ impl PeerVerifier {
             Some(store) => StoreContents::read(store)?
                 .trusted()
                 .map_err(unusable(&store.path))?,
+            #[cfg(not(feature = "system"))]
+            None if options.trusts_system => {
+                let why = "the system's CAs need the feature `system` of the crate `tls`";
+                return Err(TlsError::Settings(why.to_owned()));
+            }
+            #[cfg(feature = "system")]
             None if options.trusts_system => {
                 let system = rustls_native_certs::load_native_certs().certs;
                 system.iter().map(|der| der.to_vec()).collect()

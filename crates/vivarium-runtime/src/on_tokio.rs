@@ -1,17 +1,14 @@
 //! The default runtime.
 
+#[cfg(feature = "net")]
+use super::net;
 use super::{Runtime, Socket};
 use futures::future::BoxFuture;
-use futures::io::{AsyncRead, AsyncWrite};
 use std::io;
 use std::net::SocketAddr;
-use std::pin::Pin;
 use std::sync::{LazyLock, mpsc};
-use std::task::{Context, Poll, ready};
 use std::thread;
 use std::time::Instant;
-use tokio::io::{AsyncRead as _, AsyncWrite as _, ReadBuf};
-use tokio::net::{TcpStream, lookup_host};
 use tokio::runtime::{Builder, EnterGuard, Handle};
 
 /// The tokio runtime in which this was created. Tasks always run there, because the caller's may end
@@ -69,15 +66,11 @@ impl Runtime for Tokio {
     }
 
     fn resolve(&self, server: String) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> {
-        Box::pin(async move { Ok(lookup_host(server).await?.collect()) })
+        Box::pin(net::resolve(server))
     }
 
     fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<Box<dyn Socket>>> {
-        Box::pin(async move {
-            let stream = TcpStream::connect(address).await?;
-            stream.set_nodelay(true)?;
-            Ok(Box::new(Compat(stream)) as Box<dyn Socket>)
-        })
+        Box::pin(net::connect(address))
     }
 
     /// A test may have paused tokio's clock.
@@ -87,35 +80,12 @@ impl Runtime for Tokio {
     }
 }
 
-/// A tokio socket with the I/O traits of the crate `futures`.
-struct Compat(TcpStream);
+/// Only `vivarium-client` opens sockets, and it turns the feature on.
+#[cfg(not(feature = "net"))]
+mod net {
+    pub(super) use self::connect as resolve;
 
-impl AsyncRead for Compat {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buffer: &mut [u8],
-    ) -> Poll<io::Result<usize>> {
-        let mut buffer = ReadBuf::new(buffer);
-        ready!(Pin::new(&mut self.0).poll_read(cx, &mut buffer))?;
-        Poll::Ready(Ok(buffer.filled().len()))
-    }
-}
-
-impl AsyncWrite for Compat {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(cx, bytes)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_flush(cx)
-    }
-
-    fn poll_close(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(cx)
+    pub(super) async fn connect<T>(_: impl Send) -> std::io::Result<T> {
+        Err(std::io::ErrorKind::Unsupported.into())
     }
 }
