@@ -48,22 +48,26 @@ impl Handle {
         Handle { runtime, is_tokio }
     }
 
-    fn on_tokio() -> Handle {
-        let (runtime, is_tokio) = (Arc::new(Tokio::current()), true);
+    fn on_tokio(tokio: Tokio) -> Handle {
+        let (runtime, is_tokio) = (Arc::new(tokio), true);
         Handle { runtime, is_tokio }
     }
 
     /// The runtime for a new session: this one, unless the caller is on another tokio runtime.
     pub fn preferring_the_callers(&self) -> Handle {
         if self.is_tokio && tokio::runtime::Handle::try_current().is_ok() {
-            Handle::on_tokio()
+            Handle::on_tokio(Tokio::current())
         } else {
             self.clone()
         }
     }
 
     pub fn current() -> Handle {
-        Handle::scoped().unwrap_or_else(Handle::on_tokio)
+        Handle::scoped().unwrap_or_else(|| Handle::on_tokio(Tokio::current()))
+    }
+
+    pub(super) fn current_or_background() -> Handle {
+        Handle::scoped().unwrap_or_else(|| Handle::on_tokio(Tokio::current_or_background()))
     }
 
     pub(super) fn scoped() -> Option<Handle> {

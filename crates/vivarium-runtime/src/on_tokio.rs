@@ -18,22 +18,35 @@ pub(super) struct Tokio {
 }
 
 /// A thread for the timers of callers outside their tokio runtime. It starts with the first of them.
-static TIMERS: LazyLock<Option<Handle>> = LazyLock::new(|| {
+static TIMERS: LazyLock<Option<Handle>> = LazyLock::new(|| start("timers", Builder::enable_time));
+
+/// Another for their tasks, so that a busy task delays no timer of other executors. A task may open
+/// a client, which needs sockets.
+static TASKS: LazyLock<Option<Handle>> = LazyLock::new(|| start("tasks", Builder::enable_all));
+
+/// Runs a runtime on a new thread, until the program ends.
+fn start(name: &str, enable: fn(&mut Builder) -> &mut Builder) -> Option<Handle> {
     let (started, handle) = mpsc::channel();
     let run = move || {
-        if let Ok(runtime) = Builder::new_current_thread().enable_time().build() {
+        if let Ok(runtime) = enable(&mut Builder::new_current_thread()).build() {
             let _ = started.send(runtime.handle().clone());
             runtime.block_on(std::future::pending::<()>());
         }
     };
-    let thread = thread::Builder::new().name("timers".to_owned());
+    let thread = thread::Builder::new().name(name.to_owned());
     thread.spawn(run).ok()?;
     handle.recv().ok()
-});
+}
 
 impl Tokio {
     pub(super) fn current() -> Tokio {
         let home = Handle::try_current().ok();
+        Tokio { home }
+    }
+
+    pub(super) fn current_or_background() -> Tokio {
+        let background = |_| TASKS.clone().expect("the thread for tasks could not start");
+        let home = Some(Handle::try_current().unwrap_or_else(background));
         Tokio { home }
     }
 
