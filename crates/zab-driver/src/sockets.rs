@@ -16,6 +16,15 @@ static LOOKUPS: Semaphore = Semaphore::const_new(64);
 ///
 /// Buffers are passed by value, so the kernel may own them, as with io_uring. A call on a socket is
 /// dropped unfinished only when that socket is given up, so none has to be cancel-safe.
+///
+/// `Builder` makes three more demands:
+///
+/// - Wakers must work across threads, because the node's threads wake the runtime's tasks.
+///   Otherwise `start` hangs. monoio needs its feature `sync`.
+/// - [`Sockets::Listener`] and [`Sockets::Socket`] must implement `AsFd`, through which it sets
+///   socket options and shuts the listeners down.
+/// - [`Sockets::listen`] must not set `SO_REUSEPORT`, as monoio does by default. Otherwise a second
+///   node can start on the ports of the first.
 #[expect(async_fn_in_trait, reason = "the implementation decides on `Send`")]
 pub trait Sockets: Sized + 'static {
     /// A listening socket.
@@ -43,7 +52,7 @@ pub trait Sockets: Sized + 'static {
         found.await?
     }
 
-    /// Opens a port, with `SO_REUSEADDR` so that a node can restart at once.
+    /// Opens a port, with `SO_REUSEADDR` so that a node can restart at once, but no `SO_REUSEPORT`.
     async fn listen(&self, host: &str, port: u16) -> io::Result<Self::Listener>;
 
     /// Waits for a connection.
