@@ -259,6 +259,12 @@ impl Store {
         self.applied.zxid
     }
 
+    /// What a snapshot that begins now would say about its history.
+    #[doc(hidden)]
+    pub fn applied_meta(&self) -> &SnapshotMeta {
+        &self.applied
+    }
+
     /// Records that the state has applied `record`.
     ///
     /// # Panics

@@ -104,6 +104,8 @@ pub enum Need {
         /// What it needs if the rest is lost.
         besides: Box<Need>,
     },
+    /// This node has served before, and has no data. It needs its volume, or a leader's data.
+    Volume,
     /// The leader's data does not fit beside files that this server has set aside.
     Space,
     /// Another server answers at a member's address, so an id or that address must be corrected.
@@ -157,6 +159,7 @@ impl Need {
             Need::Cutover => "cutover",
             Need::NewerImport { .. } => "import",
             Need::NotWhole { .. } => "not-whole",
+            Need::Volume => "volume",
             Need::Space => "space",
             Need::Identity { .. } => "identity",
             Need::Handshake { .. } => "handshake",
@@ -166,7 +169,7 @@ impl Need {
         }
     }
 
-    /// One value of each variant but [`Need::Repair`], against which the server's manual is checked.
+    /// One value of each variant that a server can report, against which its manual is checked.
     #[doc(hidden)]
     pub fn examples() -> Vec<Need> {
         let (leader, servers) = (ServerId(2), vec![ServerId(2)]);

@@ -7,13 +7,14 @@
 //! 2. A loses its disk, and starts again.
 //! 3. It leads a new, empty cluster beside that of B and C, and both acknowledge commands.
 
-use super::{Settings, StartError};
+use super::{Node, Settings, StartError, StateMachine, marks};
 use alloc::format;
 use alloc::string::String;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
-use wal::{Directory, Disk, DiskOp, File, Recovered, RecoveryError, Unread, Wal};
-use zk_types::{Epoch, Standing, mutant};
+use wal::{Disk, Recovered, Unread, Wal};
+use zab_core::Notification;
+use zk_types::{Epoch, Standing, Zxid, mutant};
 
 /// Marks an unused disk as that of a new cluster's node, and starts nothing. A node that is the
 /// only voter in [`Settings::members`] does not [start](crate::Node::start) from an empty disk
@@ -30,21 +31,12 @@ pub fn found<D: Disk>(settings: &Settings, disk: &mut D) -> Result<(), StartErro
         return Err(StartError::AlreadyUsed);
     }
     let storage_id = ChaCha8Rng::from_seed(settings.seed).next_u64();
-    let (directory, name) = (Directory::Log, mark_name(storage_id));
-    let file = File { directory, name };
-    let write = DiskOp::Write {
-        file: file.clone(),
-        offset: 0,
-        bytes: b"This directory may bootstrap a new cluster.\n".to_vec(),
-    };
-    let sync = DiskOp::Sync { file: file.clone() };
-    for op in [write, sync, DiskOp::SyncDirectory { directory }] {
-        disk.run(&op).map_err(|error| RecoveryError::Disk {
-            doing: "write",
-            file: Some(file.clone()),
-            error,
-        })?;
-    }
+    let file = marks::file(mark_name(storage_id));
+    marks::run(
+        disk,
+        &file,
+        marks::creation(&file, "This directory may bootstrap a new cluster.\n"),
+    )?;
     // The identity comes last, so after a crash the disk is either marked or still unused.
     Wal::recover(settings.wal(), disk, storage_id, &mut Unread)?;
     Ok(())
@@ -81,13 +73,8 @@ pub(super) fn check_mark<D: Disk>(
     if !recovered.is_empty() || recovered.promise.standing != Standing::Fresh {
         return Ok(false);
     }
-    let files = disk.list().map_err(|error| RecoveryError::Disk {
-        doing: "list",
-        file: None,
-        error,
-    })?;
     let name = mark_name(recovered.identity.storage_id);
-    let is_marked = files.iter().any(|(file, _)| file.name == name);
+    let is_marked = marks::list(disk)?.iter().any(|file| file.name == name);
     if !is_sole_voter(settings) {
         return Ok(is_marked);
     }
@@ -96,4 +83,24 @@ pub(super) fn check_mark<D: Disk>(
         return Err(StartError::NotFounded);
     }
     Ok(false)
+}
+
+impl<M: StateMachine> Node<M> {
+    /// Whether this node has served before, and has no data.
+    pub(super) fn misses_its_volume(&self) -> bool {
+        self.settings.has_served && self.zab.last_zxid() == Zxid::ZERO
+    }
+
+    /// A node that misses its volume takes no notice of peers that offer an empty cluster. Otherwise:
+    ///
+    /// 1. All nodes start before their volumes are mounted.
+    /// 2. All are empty, so they bootstrap a cluster, and answer reads from an empty state.
+    ///
+    /// A leader is no longer fresh, and a restored node votes for its data, so both are heard.
+    pub(super) fn ignores(&self, notification: &Notification) -> bool {
+        mutant!("unmounted-nodes-found-a-cluster", return false);
+        self.misses_its_volume()
+            && notification.standing == Standing::Fresh
+            && notification.vote.is_none_or(|vote| vote.zxid == Zxid::ZERO)
+    }
 }

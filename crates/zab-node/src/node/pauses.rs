@@ -1,4 +1,4 @@
-//! Notices and reports that this node has paused, and stops comparing states if that was the cause.
+//! Notices and reports that this node has paused, and times its digests.
 //!
 //! A node has no clock of its own. It learns how long a step took from the time of the next one,
 //! and asks for that step at once after work that can grow with the state.
@@ -78,20 +78,24 @@ impl<M: StateMachine> Node<M> {
     #[inline]
     pub(super) fn advance_clock(&mut self, now: Instant) {
         if now != self.now {
-            if now.since(self.now) >= self.pauses.shortest
-                && self.check_for_pause(now) == Some(Activity::Comparison)
-            {
-                self.stop_comparing_states();
+            let passed = now.since(self.now);
+            if passed >= self.pauses.shortest {
+                self.check_for_pause(now);
+            }
+            if self.pauses.activity == Some(Activity::Comparison) {
+                self.on_digest_timed(passed);
             }
             (self.now, self.pauses.activity) = (now, None);
         }
         self.pauses.activity.get_or_insert(Activity::Other);
     }
 
-    /// Reports a pause that ends at `now`, if there was one, and returns its cause.
-    fn check_for_pause(&mut self, now: Instant) -> Option<Activity> {
+    /// Reports a pause that ends at `now`, if there was one.
+    fn check_for_pause(&mut self, now: Instant) {
         // The shell may have slept until the deadline.
-        let deadline = self.next_deadline()?;
+        let Some(deadline) = self.next_deadline() else {
+            return;
+        };
         let is_timed = self.pauses.next_deadline(self.now).is_some();
         let duration = now.since(if is_timed {
             self.now
@@ -101,12 +105,13 @@ impl<M: StateMachine> Node<M> {
         // A node that has no leader and no work keeps nobody waiting.
         let is_idle = self.role == Role::Looking && self.pauses.activity == Some(Activity::Other);
         if duration < self.pauses.shortest || is_idle || self.is_stopped || self.is_sole_voter() {
-            return None;
+            return;
         }
         self.links.on_own_pause(duration);
         self.clock.on_pause(now + self.settings.peer_timeout);
-        let activity = self.pauses.activity?;
-        if let Some(omitted) = self.pauses.count(now, duration) {
+        if let Some(activity) = self.pauses.activity
+            && let Some(omitted) = self.pauses.count(now, duration)
+        {
             self.notify(Notice::Paused {
                 duration,
                 activity,
@@ -114,7 +119,6 @@ impl<M: StateMachine> Node<M> {
                 omitted,
             });
         }
-        Some(activity)
     }
 
     /// No pause costs a sole voter its role.

@@ -15,6 +15,11 @@ impl Times {
         }
     }
 
+    /// `None` before the first command, and in format 1.
+    pub(super) fn date_ms(self) -> Option<u64> {
+        (self.time_ms > 0).then_some(self.time_ms)
+    }
+
     /// Neither goes back. Leaders before format 5 logged their wall clock as it was, and format 1
     /// has no time.
     pub(super) fn followed_by(self, next: Times) -> Times {

@@ -64,7 +64,7 @@ proptest! {
 
     #[test]
     fn stored_bytes_replace_a_comparison_only_with_the_same_contents(shape in shapes()) {
-        let (stored, is_comparable) = writer::store(&shape, Vec::new()).unwrap();
+        let (stored, is_comparable, _) = writer::store(&shape, Vec::new()).unwrap();
         let compared = writer::write(&shape, Purpose::Comparison, Vec::new()).unwrap();
         prop_assert!(!is_comparable || have_same_contents(&stored, &compared));
     }

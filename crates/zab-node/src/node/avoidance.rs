@@ -1,0 +1,92 @@
+//! Leaves the lead to another voter, if the operator asks for that or this node
+//! [is contradicted](super::contradiction). Neither reason clears the other.
+//!
+//! Such a node is still elected if only it has the latest records. It then leads until another voter
+//! can, so a cluster in which all avoid leading keeps its leader.
+
+use super::messages::Message;
+use super::{Node, StateMachine, Work};
+use zab_core::Role;
+use zab_core::io::Input as ZabInput;
+use zk_types::{Instant, mutant};
+
+/// A node that is elected again and again leads for up to 2⁷ ticks at a time.
+const DOUBLINGS_MAX: u32 = 7;
+
+#[derive(Default)]
+pub(super) struct Avoidance {
+    /// The last [`crate::Input::AvoidLeading`].
+    pub(super) is_drained: bool,
+    /// What the protocol was last told.
+    is_in_force: bool,
+    /// How many terms in a row this node has led against its will.
+    terms_led: u32,
+    steps_down_at: Instant,
+}
+
+impl<M: StateMachine> Node<M> {
+    pub(super) fn avoids_leading(&self) -> bool {
+        mutant!(
+            "contradicted-leader-stays",
+            return self.avoidance.is_drained
+        );
+        self.avoidance.is_drained || self.is_contradicted()
+    }
+
+    pub(super) fn set_drained(&mut self, is_drained: bool) {
+        mutant!("drained-leader-stays", return);
+        self.avoidance.is_drained = is_drained;
+        self.tell_leader(&Message::AvoidsLeading(is_drained));
+        self.update_avoidance();
+    }
+
+    /// Call this when a reason or the role has changed. The protocol makes a leader step down at
+    /// once, so that is left to [`Node::step_down_if_replaceable`].
+    pub(super) fn update_avoidance(&mut self) {
+        let avoids = self.avoids_leading();
+        let leads = matches!(
+            self.role,
+            Role::Leading { .. } | Role::LeadingPrepare { .. }
+        );
+        if avoids != self.avoidance.is_in_force && !(avoids && leads) {
+            self.tell_protocol(avoids);
+        }
+    }
+
+    /// Call this when the role has changed.
+    pub(super) fn carry_avoidance_over(&mut self) {
+        let (avoids, avoidance) = (self.avoids_leading(), &mut self.avoidance);
+        if avoids && matches!(self.role, Role::Leading { .. }) {
+            // The followers need time to catch up, and to say whether they avoid leading too. The
+            // time grows, because this may be the only node that reaches a quorum.
+            let ticks: u32 = 1 << avoidance.terms_led;
+            avoidance.steps_down_at = self.now + self.settings.tick() * ticks;
+            avoidance.terms_led = DOUBLINGS_MAX.min(avoidance.terms_led + 1);
+        } else if let Role::Following { .. } = self.role {
+            (avoidance.terms_led, avoidance.steps_down_at) = (0, self.now);
+        }
+        self.update_avoidance();
+    }
+
+    /// A contradicted leader makes way even for a drained voter: it serves nobody, and would send its
+    /// state to any follower that needs a snapshot.
+    #[cold]
+    pub(super) fn step_down_if_replaceable(&mut self) {
+        let can_lead = |server| {
+            !self.term.digests.contradicted.contains(&server)
+                && (self.is_contradicted() || !self.term.drained.contains(&server))
+        };
+        let mut learners = self.zab.synced_learners(0).into_iter();
+        if self.avoidance.steps_down_at <= self.now
+            && learners.any(|it| it.counted && can_lead(it.server))
+        {
+            self.tell_protocol(true);
+        }
+    }
+
+    fn tell_protocol(&mut self, avoids: bool) {
+        self.avoidance.is_in_force = avoids;
+        self.work
+            .push_back(Work::Zab(ZabInput::AvoidLeading { avoids }));
+    }
+}
