@@ -100,7 +100,9 @@ impl<M: Checkable> Cluster<M> {
             RequestError::ReplyLost | RequestError::OutcomeUnknown
         ) {
             Ok(())
-        } else if matches!(error, RequestError::InvalidCommand | RequestError::TooDeep) {
+        } else if matches!(error, RequestError::InvalidCommand | RequestError::TooDeep)
+            && !self.expects_refusals
+        {
             Err(format!("encoding: request {number}: {error}"))
         } else if matches!(request, Request::Command | Request::CommandOnce) {
             self.oracle.on_rejected(id)

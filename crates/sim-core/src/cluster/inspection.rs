@@ -1,6 +1,7 @@
 //! What the simulator's profile `nodes` needs beyond a user's test. It has no stable API.
 
 use super::oracle::Entry;
+use super::pauses::{Call, Pause};
 use super::{Checkable, Cluster};
 use std::time::Duration;
 
@@ -24,6 +25,25 @@ impl<M: Checkable> Cluster<M> {
     /// As [`super::ClusterBuilder::apply_time`], for one node.
     pub fn set_apply_time(&mut self, node: usize, time: Duration) {
         self.hosts[node].apply_time = super::settings::micros(time);
+    }
+
+    /// As [`super::ClusterBuilder::digest_time`], for one node, whose other calls take no time.
+    pub fn set_digest_time(&mut self, node: usize, time: Duration) {
+        let mut times = [0; 3];
+        times[Call::Digest as usize] = super::settings::micros(time);
+        self.hosts[node].pause = Pause::new(times);
+    }
+
+    /// Whether an old node has stopped at a new command; see `ClusterBuilder::deploying_over`.
+    pub fn needs_upgrade(&self, node: usize) -> bool {
+        self.hosts[node].needs_upgrade
+    }
+
+    /// Whether a node runs, and is contradicted.
+    pub fn is_contradicted(&self, node: usize) -> bool {
+        self.hosts[node]
+            .get()
+            .is_some_and(|it| it.is_contradicted())
     }
 
     /// As `zab_driver::Builder::change_capacity`, for the drivers that start from now on.

@@ -24,12 +24,15 @@ pub(super) struct Header {
 
 /// A node's state, to be stored in one file. Clones share its memory.
 #[derive(Clone)]
-pub struct Backup(Arc<(SnapshotMeta, Vec<Vec<u8>>)>);
+pub struct Backup {
+    zxid: Zxid,
+    contents: Arc<(SnapshotMeta, Vec<Vec<u8>>)>,
+}
 
 impl Backup {
-    /// The last record in it.
+    /// The position of the state, as [`Node::applied`].
     pub fn zxid(&self) -> Zxid {
-        self.0.0.zxid
+        self.zxid
     }
 
     /// Passes the contents of the file to `write`, piece by piece. This computes the checksums, so do
@@ -38,7 +41,7 @@ impl Backup {
     /// # Errors
     /// The first error of `write`.
     pub fn write<E>(&self, mut write: impl FnMut(&[u8]) -> Result<(), E>) -> Result<(), E> {
-        let (meta, chunks) = &*self.0;
+        let (meta, chunks) = &*self.contents;
         wal::write_snapshot(meta, &mut chunks.iter().cloned(), &mut |bytes| {
             write(&bytes)
         })
@@ -59,6 +62,7 @@ pub(super) struct Backups {
     pub(super) due: Vec<RequestId>,
     /// Those that the current snapshot serves, and its position.
     running: Vec<RequestId>,
+    zxid: Zxid,
     meta: SnapshotMeta,
 }
 
@@ -87,6 +91,7 @@ impl<M: StateMachine> Node<M> {
         let mut first = MAGIC.to_vec();
         postcard::to_extend(&(FORMAT, header), &mut first).expect("the header is encodable");
         self.state.copied_chunks = Some([first].into());
+        self.requests.backups.zxid = self.applied();
         let backups = &mut self.requests.backups;
         (backups.running, backups.meta) =
             (take(&mut backups.due), self.store.applied_meta().clone());
@@ -96,7 +101,8 @@ impl<M: StateMachine> Node<M> {
     pub(super) fn finish_backups(&mut self) {
         let backups = &mut self.requests.backups;
         if let Some(chunks) = self.state.copied_chunks.take() {
-            let backup = Backup(Arc::new((take(&mut backups.meta), chunks)));
+            let (zxid, contents) = (backups.zxid, Arc::new((take(&mut backups.meta), chunks)));
+            let backup = Backup { zxid, contents };
             for id in backups.running.drain(..) {
                 let backup = backup.clone();
                 self.outputs.push_back(Output::Backup { id, backup });
