@@ -3,8 +3,11 @@
 mod after_faults;
 mod callers;
 mod clocks;
+mod deploys;
 mod differences;
 mod faults;
+mod recoveries;
+mod remote;
 mod service;
 mod slow_work;
 mod subscribers;
@@ -16,7 +19,7 @@ use sim_oracles::rule::{Rule, Tally};
 type Cluster = sim_core::Cluster<service::Service>;
 
 /// The checks that every `Cluster` makes, by the first words of their messages.
-const BUILT_IN: [(&str, Rule); 11] = [
+const BUILT_IN: [(&str, Rule); 12] = [
     ("agreement", Rule::NodeAgreement),
     ("snapshot", Rule::NodeAgreement),
     ("encoding", Rule::NodeAgreement),
@@ -26,6 +29,7 @@ const BUILT_IN: [(&str, Rule); 11] = [
     ("cancellation", Rule::Cancellation),
     ("order", Rule::CallOrder),
     ("stale read", Rule::StaleRead),
+    ("timer", Rule::NodeTimer),
     ("recovery", Rule::NodeRecovery),
     ("the task of", Rule::NodeRecovery),
 ];
@@ -37,6 +41,9 @@ pub fn play(settings: u64, seed: u64, may_shrink: &mut dyn FnMut() -> bool) -> P
     let play = match setup.below(100) {
         0..12 => differences::play,
         12..22 => slow_work::play,
+        22..32 => deploys::play,
+        32..42 => recoveries::play,
+        42..48 => remote::play,
         _ => faults::play,
     };
     BUILT_IN.iter().for_each(|(_, rule)| rule.checked());

@@ -18,6 +18,8 @@ pub(super) fn check(
     calls: &Rc<Calls>,
     subscribers: &Subscribers,
 ) {
+    cluster.recover();
+    (0..setup.nodes()).for_each(|node| cluster.avoid_leading(node, false));
     // A link that a partition has delayed can still cause an election after the first recovery.
     for _ in 0..2 {
         cluster.recover();
@@ -63,27 +65,34 @@ fn change_members(cluster: &mut Cluster, node: usize, nodes: usize) -> BTreeSet<
         let (handle, own) = (handles.get(node), ServerId(node as u64));
         let voters = || BTreeSet::from_iter(handle.status().borrow().members.keys().copied());
         let mut expected = voters();
-        let result = match (0..nodes as u64)
+        let added = (0..nodes as u64)
             .map(ServerId)
-            .find(|id| !expected.contains(id))
-        {
-            Some(id) => {
-                expected.insert(id);
-                let (host, quorum_port, election_port) = (format!("node{id}"), 1, 2);
-                handle
-                    .add_member(
-                        id,
-                        MemberAddress {
-                            host,
-                            quorum_port,
-                            election_port,
-                        },
-                    )
-                    .await
-            }
-            None => {
-                expected.remove(&own);
-                handle.remove_member(own).await
+            .find(|id| !expected.contains(id));
+        expected.extend(added);
+        expected.retain(|id| added.is_some() || *id != own);
+        let result = loop {
+            let result = match added {
+                Some(id) => {
+                    let (host, quorum_port, election_port) = (format!("node{id}"), 1, 2);
+                    handle
+                        .add_member(
+                            id,
+                            MemberAddress {
+                                host,
+                                quorum_port,
+                                election_port,
+                            },
+                        )
+                        .await
+                }
+                None => handle.remove_member(own).await,
+            };
+            // A slow link can keep a voter's answer for longer than the leader waits.
+            if !matches!(
+                result,
+                Err(zab_driver::Error::Request(RequestError::NoQuorum))
+            ) {
+                break result;
             }
         };
         // The change may cost the node its leader.

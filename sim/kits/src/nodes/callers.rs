@@ -109,7 +109,7 @@ impl Calls {
         self.results.borrow_mut().push(None);
         let index = self.results.borrow().len() - 1;
         let call = index as u64 + 1;
-        let result = node.submit(Command { call, action }).await;
+        let result = node.submit(Command::new(call, action)).await;
         let is_documented = match &result {
             Err(Error::Request(RequestError::TooLarge)) => is_too_large,
             Ok(_) | Err(Error::Request(RequestError::ReplyLost | RequestError::OutcomeUnknown)) => {

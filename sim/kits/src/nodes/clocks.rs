@@ -14,7 +14,19 @@ const ROUNDING: f64 = 0.002;
 /// More than the wall clocks differ from true time, unless they are stepped.
 const SKEW: Duration = Duration::from_secs(10);
 
-pub(super) fn check(committed: &[Entry<Service>], are_clocks_right: bool) {
+/// How far one wrong clock may set the log's time ahead of the others.
+const LEAD_MAX: Duration = Duration::from_secs(10);
+
+/// Which wall clocks a run has stepped.
+#[derive(Clone, Copy)]
+pub(super) enum Wrong {
+    None,
+    /// And there was always another voter.
+    One,
+    Any,
+}
+
+pub(super) fn check(committed: &[Entry<Service>], wrong: Wrong) {
     let seconds = |time: Duration| time.as_secs_f64();
     // The least that any earlier command's `elapsed` was ahead of true time.
     let mut lead = f64::INFINITY;
@@ -33,15 +45,18 @@ pub(super) fn check(committed: &[Entry<Service>], are_clocks_right: bool) {
             "elapsed has gained {gain} s on true time at {context:?}"
         );
         lead = lead.min(elapsed - seconds(*submitted) * DRIFT);
-        if are_clocks_right {
-            let start = ms(START_WALL_MS.unsigned_abs());
-            let right = start + *submitted - SKEW..start + applied.mul_f64(DRIFT) + SKEW;
-            require!(
-                LogTime,
-                right.contains(&context.time),
-                "{context:?} is outside {right:?}"
-            );
-        }
+        let start = ms(START_WALL_MS.unsigned_abs());
+        let latest = start + applied.mul_f64(DRIFT) + SKEW;
+        let right = match wrong {
+            Wrong::None => start + *submitted - SKEW..latest,
+            Wrong::One => Duration::ZERO..latest + LEAD_MAX,
+            Wrong::Any => continue,
+        };
+        require!(
+            LogTime,
+            right.contains(&context.time),
+            "{context:?} is outside {right:?}"
+        );
     }
     for [first, second] in committed.array_windows() {
         let passed = seconds(second.submitted) - seconds(first.applied);

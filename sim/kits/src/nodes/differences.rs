@@ -5,7 +5,7 @@ use super::{Cluster, rule_of};
 use crate::verdict::{self, Played, require};
 use sim_core::{Fault, ms};
 use sim_environment::Rng;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use zab_driver::{Error, Handle, RequestError};
 
 #[derive(Debug)]
@@ -23,6 +23,9 @@ enum Step {
     Crash(usize),
     Isolate(usize),
     Return,
+    /// A crash, and a start at once.
+    Restart(usize),
+    AvoidLeading(usize, bool),
 }
 
 /// What a node's state was at the last comparison, and whether the node answered.
@@ -42,10 +45,12 @@ pub(super) fn play(rng: &mut Rng, steps: &mut Rng, may_shrink: &mut dyn FnMut() 
     };
     let skew = |rng: &mut Rng| Step::Skew([(); 6].map(|()| rng.pick(&[0, 0, 1, 2])));
     let first = skew(steps);
-    let later = (0..steps.range(1, 4)).map(|_| match steps.below(7) {
+    let later = (0..steps.range(1, 4)).map(|_| match steps.below(12) {
         0 => skew(steps),
         1..4 => Step::Crash(steps.pick(&[0, 0, 1, 2])),
         4 => Step::Isolate(steps.pick(&[0, 1])),
+        5..7 => Step::Restart(steps.index(3)),
+        7..10 => Step::AvoidLeading(steps.pick(&[0, 0, 1]), steps.percent(75)),
         _ => Step::Return,
     });
     let steps = [first].into_iter().chain(later).collect();
@@ -60,6 +65,7 @@ fn run(setup: &Setup, steps: &[Step]) {
         .build();
     cluster.tolerate_differences();
     let (mut away, mut standings) = (None, BTreeMap::<usize, Standing>::new());
+    let mut drained = BTreeSet::new();
     for step in steps {
         let node = |offset| (cluster.leader().unwrap_or(0) + offset) % nodes;
         match *step {
@@ -82,6 +88,7 @@ fn run(setup: &Setup, steps: &[Step]) {
             Step::Crash(offset) if away.is_none() => {
                 let node = *away.insert(node(offset));
                 standings.remove(&node);
+                drained.remove(&node);
                 cluster.inflict(Fault::Crash(node));
             }
             Step::Isolate(offset) if away.is_none() => {
@@ -91,7 +98,34 @@ fn run(setup: &Setup, steps: &[Step]) {
                 away = None;
                 cluster.inflict(Fault::Heal);
             }
-            Step::Skew(_) | Step::Crash(_) | Step::Isolate(_) => continue,
+            Step::Restart(offset) if away.is_none() => {
+                let node = node(offset);
+                let was_contradicted = cluster.is_contradicted(node);
+                standings.remove(&node);
+                drained.remove(&node);
+                cluster.inflict(Fault::Crash(node));
+                cluster.inflict(Fault::Restart(node));
+                let holds = !was_contradicted || cluster.is_contradicted(node);
+                require!(
+                    OneState,
+                    holds,
+                    "a restart has ended the contradiction of node {node}"
+                );
+            }
+            Step::AvoidLeading(offset, avoids) if away != Some(node(offset)) => {
+                let node = node(offset);
+                _ = if avoids {
+                    drained.insert(node)
+                } else {
+                    drained.remove(&node)
+                };
+                cluster.block_on(async move |handles| handles.get(node).avoid_leading(avoids));
+            }
+            Step::Skew(_)
+            | Step::Crash(_)
+            | Step::Isolate(_)
+            | Step::Restart(_)
+            | Step::AvoidLeading(..) => continue,
         }
         cluster.run_for(ms(10_000));
         let now = BTreeMap::from_iter((0..nodes).filter(|node| away != Some(*node)).map(|node| {
@@ -100,6 +134,16 @@ fn run(setup: &Setup, steps: &[Step]) {
             (node, Standing { skew, answers })
         }));
         check(setup.voters, cluster.leader(), &standings, &now);
+        let leader = cluster.leader();
+        let could_lead = now
+            .range(..setup.voters)
+            .any(|(node, it)| it.answers && !drained.contains(node));
+        let is_left = !could_lead || leader.is_some_and(|it| !drained.contains(&it));
+        require!(
+            DrainedNode,
+            is_left,
+            "{leader:?} leads, {drained:?} avoid that, and the nodes are {now:?}"
+        );
         standings.extend(now);
     }
 }

@@ -1,12 +1,14 @@
 //! The usual run: requests and tasks, while faults strike and an operator changes the cluster.
 
 use super::callers::Calls;
-use super::service::Command;
+use super::clocks::Wrong;
+use super::service::{Action, Command};
 use super::subscribers::Subscribers;
 use super::{Cluster, after_faults, clocks, rule_of};
 use crate::verdict::{self, Played, draw, require};
 use sim_core::{Fault, Outcome, ms};
 use sim_environment::{Rng, SECOND};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 use zab_node::RequestId;
@@ -49,6 +51,7 @@ enum Step {
         member: usize,
     },
     ShutDown(usize),
+    AvoidLeading(usize, bool),
 }
 
 pub(super) fn play(setup: &mut Rng, rng: &mut Rng, may_shrink: &mut dyn FnMut() -> bool) -> Played {
@@ -125,6 +128,7 @@ fn draw_steps(nodes: usize, rng: &mut Rng) -> Vec<Step> {
                 12..14 => Some(Step::Remove { at, member }),
                 14..16 => Some(Step::ShutDown(at)),
                 16..20 => Some(Step::Inflict(Fault::Heal)),
+                20..22 => Some(Step::AvoidLeading(at, rng.percent(70))),
                 _ => None,
             });
             steps.push(Step::WaitMicros(rng.log_uniform(10_000, 2 * SECOND)));
@@ -149,24 +153,39 @@ fn run(setup: &Setup, steps: &[Step]) {
     if setup.has_tasks && setup.pause_ms == [0; 3] {
         after_faults::check(&mut cluster, setup, &calls, &subscribers);
     }
-    let applied = cluster.settle().applied;
+    cluster.settle();
+    // A timer may have fired since the last reads.
+    let requested = cluster
+        .committed()
+        .iter()
+        .rfind(|it| it.command.action != Action::Expire);
+    let applied = requested.map_or(0, |it| it.reply.applied);
     for node in 0..setup.nodes() {
         let shown = cluster.read_stale(node).map(|(state, _)| state.applied);
         require!(
             NodeRecovery,
-            shown == Some(applied),
+            shown >= Some(applied),
             "node {node} shows {shown:?} of {applied} commands"
         );
     }
     calls.check(cluster.committed());
     subscribers.check(cluster.committed());
-    let steps_a_clock = |step: &Step| {
-        matches!(
-            step,
-            Step::ShiftClockMs(..) | Step::Inflict(Fault::StepClock(..))
-        )
-    };
-    clocks::check(cluster.committed(), !steps.iter().any(steps_a_clock));
+    let wrong_clocks = BTreeSet::from_iter(steps.iter().filter_map(|step| {
+        let (Step::ShiftClockMs(node, _) | Step::Inflict(Fault::StepClock(node, _))) = step else {
+            return None;
+        };
+        Some(node)
+    }));
+    let has_two_voters =
+        setup.voters > 1 && !steps.iter().any(|it| matches!(it, Step::Remove { .. }));
+    clocks::check(
+        cluster.committed(),
+        match wrong_clocks.len() {
+            0 => Wrong::None,
+            1 if has_two_voters => Wrong::One,
+            _ => Wrong::Any,
+        },
+    );
 }
 
 fn take(
@@ -192,6 +211,7 @@ fn take(
         Step::Add { at, member } => _ = cluster.add_member(at, member),
         Step::Remove { at, member } => _ = cluster.remove_member(at, member),
         Step::ShutDown(node) => cluster.shut_down(node),
+        Step::AvoidLeading(node, avoids) => cluster.avoid_leading(node, avoids),
     }
 }
 
@@ -204,7 +224,8 @@ fn burst(cluster: &mut Cluster, nodes: usize, own: &mut Vec<RequestId>, rng: &mu
         match rng.below(100) {
             0..48 => own.push(cluster.submit_once(node, Command::direct(rng.pick(&[0, 0, 300])))),
             48..58 => own.push(cluster.submit(node, Command::direct(0))),
-            58..64 => own.push(cluster.begin_read(node)),
+            58..63 => own.push(cluster.begin_read(node)),
+            63 => own.push(cluster.backup(node, "backup")),
             64..74 => own.last().into_iter().for_each(|id| cluster.cancel(*id)),
             74..88 if !own.is_empty() => cluster.cancel(rng.pick(own)),
             _ => _ = cluster.read_stale(node),

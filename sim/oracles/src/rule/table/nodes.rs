@@ -42,14 +42,29 @@ macro_rules! with_node_rules { ($($server:tt)*) => { rules! {
             "`Context::elapsed` never gains on true time, and loses none under one leader, so no lease ends early"
             "every pair of commands, and every lease";
         LogTime K13 Safety "log time"
-            "`Context::time` follows the wall clocks, and never stands still"
+            "`Context::time` follows the wall clocks, never stands still, and is not moved far by one wrong clock"
             "every command";
         OneState K14 Safety "one state"
             "nodes whose states differ do not both answer, and the majority's state is served"
             "a few seconds after each change, in runs that corrupt states";
         SteadyLeader K15 Liveness "steady leader"
-            "slow commands and snapshots, within the manual's limits, cause no election"
+            "slow commands, snapshots and digests, within the manual's limits, cause no election, and comparisons take little time"
             "runs without a fault at the leader";
+        SafeDeploy K16 Safety "safe deploy"
+            "a command that a connected voter would not read as it is meant is refused, and no other; a snapshot's field never comes back as another value"
+            "every new command and every stop during a deploy, and backups that a careless version restores";
+        Restored K17 Safety "restored cluster"
+            "a restore gives one cluster with the backup's state, whose zxids are above those of an attempt ten minutes earlier"
+            "every restore";
+        NodeTimer K18 Safety "node timer"
+            "a deadline's command is logged within a tick and never early, and is repeated at most once a tick"
+            "every such command, and a lease after the faults";
+        RemoteRetry K19 History "remote retry"
+            "`Once` applies a call once, and gives each retry the first reply or none"
+            "at the end, all calls of remote clients";
+        DrainedNode K20 Liveness "drained node"
+            "a node that avoids leading leaves that to another voter that can"
+            "a few seconds after each change";
     }
 } } }
 
