@@ -31,13 +31,15 @@ const CRATES: [&str; 9] = [
     "watch",
 ];
 
-/// These have much that only other users call, so only their rarely reached lines are listed.
-const CLIENT_CRATES: [&str; 2] = ["client-core", "recipes"];
+/// These have much that only other users call, so they have no minimum of lines.
+const LIBRARIES: [&str; 3] = ["zab-node", "client-core", "recipes"];
 
 /// Generic and inlined code is counted only if the crate that instantiates it is instrumented too.
-const CALLERS: [&str; 9] = [
+const CALLERS: [&str; 14] = [
     "sim",
+    "sim-core",
     "sim-engine",
+    "sim-kits",
     "sim-model",
     "sim-neighbours",
     "sim-oracles",
@@ -45,6 +47,9 @@ const CALLERS: [&str; 9] = [
     "sim-trace",
     "sim-environment",
     "recording",
+    "vivarium-client",
+    "vivarium-sim",
+    "zab-driver",
 ];
 
 /// Set while cargo calls this program as its compiler wrapper.
@@ -89,7 +94,8 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     );
     let mut problems = run_all(&simulator, runs)?;
 
-    let lcov_of = |directories: &[PathBuf], crates: &[&str], options: &[&str]| {
+    let crates = [CRATES.as_slice(), &LIBRARIES].concat();
+    let lcov_of = |directories: &[PathBuf], options: &[&str]| {
         let merged = directory.join("simulate.profdata");
         let mut merge = program(&profdata);
         merge.args(["merge", "--sparse", "--output"]).arg(&merged);
@@ -104,19 +110,13 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
             .with_context(|| format!("cannot read crates/{file}"))
     };
     let all_runs = [shards.as_slice(), &[others]].concat();
-    let lcov = lcov_of(&all_runs, &CRATES, &[])?;
+    let lcov = lcov_of(&all_runs, &[])?;
     let lines = Lines::parse(&lcov, &reasons)?;
     let unentered = Unentered::parse(&lcov, source)?;
 
-    let all_crates = [CRATES.as_slice(), &CLIENT_CRATES].concat();
-    let lines_of = |directories| {
-        Lines::parse(
-            &lcov_of(directories, &all_crates, &["--skip-functions"])?,
-            &reasons,
-        )
-    };
+    let lines_of = |shard| Lines::parse(&lcov_of(shard, &["--skip-functions"])?, &reasons);
     let of_shards: Result<Vec<Lines>> = shards.chunks(1).map(lines_of).collect();
-    let rare = Rare::find(&lines_of(&all_runs)?, &of_shards?, &reasons, source)?;
+    let rare = Rare::find(&lines, &of_shards?, &reasons, source)?;
 
     problems.extend(lines.problems(&CRATES));
     problems.extend(unentered.stale(&reasons));
@@ -124,7 +124,7 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
         0 => println!("Passed: simulated runs reach enough of every crate."),
         _ => println!("Failed:\n  {}", problems.join("\n  ")),
     }
-    print!("{}", lines.table(&CRATES));
+    print!("{}", lines.table(&crates));
     let functions = unentered.unexplained(&reasons);
     if !functions.is_empty() {
         println!(
@@ -151,10 +151,10 @@ pub(crate) fn wrap_compiler() -> Option<ExitCode> {
     let mut compiler = Command::new(arguments.next()?);
     compiler.args(arguments);
     let package = env::var("CARGO_PKG_NAME").unwrap_or_default();
-    if [CRATES.as_slice(), &CLIENT_CRATES, &CALLERS]
-        .concat()
-        .contains(&package.as_str())
-    {
+    if CRATES.contains(&package.as_str()) || LIBRARIES.contains(&package.as_str()) {
+        // Functions that are never instantiated are recorded in one unit, which the linker may drop.
+        compiler.args(["-Cinstrument-coverage", "-Ccodegen-units=1"]);
+    } else if CALLERS.contains(&package.as_str()) {
         compiler.arg("-Cinstrument-coverage");
     }
     let has_passed = compiler.status().is_ok_and(|status| status.success());

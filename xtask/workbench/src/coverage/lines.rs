@@ -59,17 +59,20 @@ impl Lines {
         self.0.get(path).and_then(|lines| lines.get(&line)) == Some(&true)
     }
 
+    fn files_of(&self, name: &str) -> impl Iterator<Item = (&String, &BTreeMap<u32, bool>)> {
+        let files = self.0.iter();
+        files.filter(move |(path, _)| path.split('/').next() == Some(name))
+    }
+
     /// How many lines of a crate were reached, and how many it has.
     fn count(&self, name: &str) -> (usize, usize) {
-        let files = self.0.iter();
-        let files = files.filter(|(path, _)| path.split('/').next() == Some(name));
-        let lines = files.flat_map(|(_, lines)| lines.values());
+        let lines = self.files_of(name).flat_map(|(_, lines)| lines.values());
         lines.fold((0, 0), |(reached, all), is_reached| {
             (reached + usize::from(*is_reached), all + 1)
         })
     }
 
-    /// Why the coverage is not enough.
+    /// Why the coverage of these crates is not enough.
     pub(super) fn problems(&self, crates: &[&str]) -> Vec<String> {
         let mut problems = Vec::new();
         for name in crates {
@@ -80,7 +83,7 @@ impl Lines {
                 ));
             }
         }
-        for (path, lines) in &self.0 {
+        for (path, lines) in crates.iter().flat_map(|name| self.files_of(name)) {
             if !lines.values().any(|is_reached| *is_reached) {
                 problems.push(format!("no run reaches crates/{path}"));
             }
@@ -155,6 +158,12 @@ mod tests {
         let with = |path| problems(&(reached.clone() + &file(path, 0)));
         assert_eq!(with("wal/src/b.rs"), ["no run reaches crates/wal/src/b.rs"]);
         assert!(with("wal/src/tool.rs").is_empty());
+    }
+
+    #[test]
+    fn another_crate_has_no_minimum() {
+        let lcov = file("wal/src/a.rs", 9) + &file("recipes/src/a.rs", 0);
+        assert!(problems(&lcov).is_empty());
     }
 
     #[test]
