@@ -98,6 +98,8 @@ async fn commit(client: &Client, seen: &Seen) -> Result<(), Error> {
 }
 
 async fn update(client: &Client, seen: &Seen) -> Result<(), Error> {
+    // No ACL asks for them, but the session must outlast sending them on each connection.
+    client.add_auth("digest", b"user:password").await;
     let name = unique();
     let update = client.update("/other", |old| [old, b" ", name.as_bytes()].concat());
     seen.outcomes
