@@ -14,6 +14,18 @@ fn the_same_seed_is_the_same_run() {
     }
 }
 
+#[cfg(feature = "kits")]
+#[test]
+fn seeds_of_the_kits_pass_and_repeat_their_trace_hashes() {
+    for profile in [Profile::Nodes, Profile::Client] {
+        let reports = [2, 3, 4].map(|seed| sim::run_twice(&options(seed, profile)));
+        for report in &reports {
+            assert!(!report.failed(), "{:#?}", report.story);
+        }
+        assert_ne!(reports[0].trace_hash, reports[1].trace_hash, "{profile}");
+    }
+}
+
 /// Runs seeds until each of the rules has been checked. Every run must pass.
 fn search(profile: Profile, rules: &[Rule]) {
     let mut unchecked = rules.to_vec();
