@@ -29,6 +29,26 @@ pub enum ParseError {
     /// A list has this id twice.
     #[error("node {0} is in the member list twice; give each member its own id")]
     Duplicate(ServerId),
+    /// The text is blank.
+    #[error("the member list is empty; write ID=HOST:QUORUM_PORT:ELECTION_PORT for each member")]
+    Empty,
+    /// This entry of a list holds several members.
+    #[error("a comma is missing in `{}`; separate the members with commas", .0.escape_debug())]
+    MissingComma(String),
+    /// A list has a blank entry.
+    #[error("the member list has a comma with no member before or after it; remove that comma")]
+    ExtraComma,
+    /// A list is in the syntax of ZooKeeper's config file.
+    #[error(
+        "the member list has ZooKeeper's prefix `server.`; remove it, and separate the members with commas"
+    )]
+    ServerPrefix,
+    /// A list has quotes.
+    #[error("the member list has quotes; remove them")]
+    Quotes,
+    /// A list was read from a file in another encoding.
+    #[error("the member list is not UTF-8 text; save it as UTF-8, not as UTF-16")]
+    NotUtf8,
 }
 
 /// Parses `HOST:QUORUM_PORT:ELECTION_PORT`. An IPv6 address is in brackets.
@@ -45,10 +65,32 @@ pub fn parse_address(text: &str) -> Result<MemberAddress, ParseError> {
     address.ok_or_else(|| ParseError::Address(text.to_owned()))
 }
 
+/// Names the usual mistakes in a list that was typed by hand.
+fn check_typing(text: &str) -> Result<(), ParseError> {
+    let entries = || text.split(',').map(str::trim);
+    // UTF-16 without a byte order mark is valid UTF-8, with a NUL beside each letter.
+    if text.contains(['\0', char::REPLACEMENT_CHARACTER]) {
+        Err(ParseError::NotUtf8)
+    } else if text.trim().is_empty() {
+        Err(ParseError::Empty)
+    } else if text.contains(['"', '\'', '“', '”', '‘', '’']) {
+        Err(ParseError::Quotes)
+    } else if entries().any(|entry| entry.starts_with("server.")) {
+        Err(ParseError::ServerPrefix)
+    } else if let Some(entry) = entries().find(|entry| entry.matches('=').count() > 1) {
+        Err(ParseError::MissingComma(entry.to_owned()))
+    } else if entries().any(str::is_empty) {
+        Err(ParseError::ExtraComma)
+    } else {
+        Ok(())
+    }
+}
+
 impl FromStr for Members {
     type Err = ParseError;
 
     fn from_str(text: &str) -> Result<Members, ParseError> {
+        check_typing(text)?;
         let mut members = BTreeMap::new();
         for entry in text.split(',') {
             let invalid = || ParseError::Member(entry.to_owned());

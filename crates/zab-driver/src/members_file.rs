@@ -53,16 +53,17 @@ impl MembersFile {
 
     /// Reads the file, if it exists, and checks that it can be replaced.
     pub(crate) fn load(mut self) -> Result<MembersFile, StartError> {
-        let text = match fs::read_to_string(&self.path) {
+        let bytes = match fs::read(&self.path) {
             Err(error) if error.kind() == ErrorKind::NotFound => None,
             read => Some(read.map_err(|error| self.unusable(error))?),
         };
-        let parse = |text: String| {
-            text.trim_start_matches('\u{feff}')
+        let parse = |bytes: Vec<u8>| {
+            String::from_utf8_lossy(&bytes)
+                .trim_start_matches('\u{feff}')
                 .trim()
                 .parse::<Members>()
         };
-        let stored = text.map(parse).transpose();
+        let stored = bytes.map(parse).transpose();
         self.stored = stored.map_err(|source| StartError::MembersFileInvalid {
             path: self.path.clone(),
             source,
@@ -70,6 +71,11 @@ impl MembersFile {
         let probe = rustix::fs::access(self.directory(), rustix::fs::Access::WRITE_OK);
         probe.map_err(|error| self.unusable(error.into()))?;
         Ok(self)
+    }
+
+    /// Whether the file shows that the node has served in a cluster.
+    pub(crate) fn has_served(&self) -> bool {
+        self.stored.is_some()
     }
 
     /// Fails if the node has served in a cluster.
@@ -154,7 +160,7 @@ fn is_foreign(stored: &Addresses, given: &Addresses) -> bool {
 }
 
 /// The absolute path, without links as far as it exists.
-fn resolve(path: &Path) -> io::Result<PathBuf> {
+pub(crate) fn resolve(path: &Path) -> io::Result<PathBuf> {
     let path = path::absolute(path)?;
     let resolved = path.ancestors().find_map(|ancestor| {
         let mut resolved = ancestor.canonicalize().ok()?;

@@ -2,7 +2,9 @@
 
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
+use std::cell::Cell;
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use std::sync::Mutex;
 use std::time::Duration;
 use tempfile::TempDir;
@@ -132,6 +134,29 @@ pub(crate) fn id(node: usize) -> ServerId {
 
 pub(crate) async fn values(node: &Node) -> Vec<u64> {
     node.read(|list| list.0.clone()).await.unwrap()
+}
+
+/// Pushes 0, 1, 2 and so on, and runs `work` once 50 are acknowledged. Returns how many were by then
+/// and by the end.
+pub(crate) async fn under_load(node: &Node, work: impl Future<Output = ()>) -> RangeInclusive<u64> {
+    let (written, is_done) = (Cell::new(0), Cell::new(false));
+    let push = async || {
+        node.submit(Command::Push(written.get())).await.unwrap();
+        written.update(|it| it + 1);
+    };
+    for _ in 0..50 {
+        push().await;
+    }
+    let load = async {
+        while !is_done.get() {
+            push().await;
+        }
+    };
+    tokio::join!(load, async {
+        work.await;
+        is_done.set(true);
+    });
+    50..=written.get()
 }
 
 pub(crate) async fn leader(node: &Node) -> usize {

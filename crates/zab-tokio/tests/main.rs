@@ -11,6 +11,7 @@ mod cluster;
 mod commands;
 mod differences;
 mod directories;
+mod draining;
 mod encoding;
 mod founding;
 mod guide;

@@ -58,12 +58,12 @@ fn a_malformed_member_list_is_refused() {
     let member = |text: &str| ParseError::Member(text.into());
     let address = |text: &str| ParseError::Address(text.into());
     let malformed = [
-        ("", member("")),
+        ("", ParseError::Empty),
         ("a:1:2", member("a:1:2")),
         ("1=a:1", address("a:1")),
         ("1=a:1:1", address("a:1:1")),
         ("256=a:1:2", member("256=a:1:2")),
-        ("1=a:1:2,", member("")),
+        ("1=a:1:2,", ParseError::ExtraComma),
         ("1=a:1:2,1=b:1:2", ParseError::Duplicate(id(1))),
         ("1=a:1:2;3", address("a:1:2;3")),
         ("1=a:1:2:observer", address("a:1:2:observer")),

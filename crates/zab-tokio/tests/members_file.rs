@@ -4,7 +4,7 @@ use crate::cluster::{Cluster, Command, List, Node, Notices, id, run, values};
 use std::assert_matches;
 use std::fs;
 use std::path::PathBuf;
-use zab_tokio::{Builder, Members, Notice, StartError};
+use zab_tokio::{Builder, Members, Need, Notice, StartError};
 
 fn path(cluster: &Cluster, node: usize) -> PathBuf {
     cluster.home.path().join(format!("lists/{node}"))
@@ -75,6 +75,41 @@ fn a_founder_without_its_disk_takes_the_voters_from_its_file() {
         for node in start(&cluster, 2).await {
             assert_eq!(node.status().borrow().members, first(&cluster, 2));
         }
+    });
+}
+
+#[test]
+fn nodes_without_their_volumes_wait_for_data_or_for_their_files_to_go() {
+    run(async {
+        let cluster = Cluster::new(3);
+        let (home, backup) = (cluster.home.path(), cluster.home.path().join("backup"));
+        let empty = |node: usize| fs::remove_dir_all(home.join(node.to_string())).unwrap();
+        let mut nodes = start(&cluster, 3).await;
+        nodes[0].submit(Command::Push(7)).await.unwrap();
+        for node in &nodes {
+            node.backup(&backup).await.unwrap();
+        }
+        stop(nodes).await;
+
+        (0..3).for_each(empty);
+        nodes = start(&cluster, 3).await;
+        for node in &nodes {
+            let mut status = node.status();
+            let waits = status.wait_for(|it| it.need == Some(Need::Volume) || it.leader.is_some());
+            assert_eq!(waits.await.unwrap().leader, None);
+        }
+        nodes[0].shutdown().await.unwrap();
+        empty(0);
+        builder(&cluster, 0).restore::<List>(&backup).unwrap();
+        nodes[0] = builder(&cluster, 0).start().await.unwrap();
+        for node in &nodes {
+            assert_eq!(values(node).await, [7]);
+        }
+        stop(nodes).await;
+
+        (0..3).for_each(empty);
+        fs::remove_dir_all(home.join("lists")).unwrap();
+        assert_eq!(values(&start(&cluster, 3).await[0]).await, []);
     });
 }
 
@@ -150,10 +185,21 @@ fn a_file_that_is_misplaced_or_damaged_fails_the_start() {
         let unmounted = error(builder(&cluster, 0).create_directory(false)).await;
         assert_matches!(unmounted, StartError::MembersFile { .. });
         fs::create_dir(home.join("lists")).unwrap();
-        for text in ["", "0=a:1"] {
-            fs::write(path(&cluster, 0), text).unwrap();
+        let mistakes: [(&[u8], &str); _] = [
+            (b"\n", "is empty"),
+            (b"0=a:1", "invalid address"),
+            (b"0=a:1:2\r\n1=b:1:2\r\n", "comma is missing"),
+            (b"0=a:1:2 1=b:1:2", "comma is missing"),
+            (b"0=a:1:2,\n", "remove that comma"),
+            (b"server.0=a:1:2\nserver.1=b:1:2", "prefix `server.`"),
+            (b"\"0=a:1:2\"", "quotes"),
+            (b"\xff\xfe0\0=\0", "not UTF-8"),
+        ];
+        for (bytes, message) in mistakes {
+            fs::write(path(&cluster, 0), bytes).unwrap();
             let error = error(builder(&cluster, 0)).await;
             assert_matches!(error, StartError::MembersFileInvalid { .. });
+            assert!(error.to_string().contains(message), "{error}");
         }
     });
 }
