@@ -4,7 +4,7 @@ mod front_end;
 mod queue;
 
 use tokio::signal::unix::{SignalKind, signal};
-use zab_tokio::{Builder, ServerId};
+use zab_tokio::{Builder, Once, ServerId};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> anyhow::Result<()> {
@@ -19,7 +19,7 @@ async fn main() -> anyhow::Result<()> {
         _ => anyhow::bail!("TLS needs three PEM files: CA CERTIFICATE KEY"),
     };
     let (port, mut terminate) = (port.parse()?, signal(SignalKind::terminate())?);
-    let node = builder.start::<queue::Queue>().await?;
+    let node = builder.start::<Once<queue::Queue>>().await?;
     tokio::select! {
         result = front_end::serve(port, &node) => result?,
         _ = node.stopped() => {}

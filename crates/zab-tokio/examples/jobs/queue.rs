@@ -8,17 +8,13 @@ use zab_tokio::{Context, StateMachine};
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Queue {
     last_id: u64,
-    pub(crate) jobs: BTreeMap<u64, Job>,
+    pub(crate) jobs: BTreeMap<u64, String>,
+    /// By the job's id.
+    pub(crate) leases: BTreeMap<u64, Lease>,
 }
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Job {
-    pub(crate) text: String,
-    lease: Option<Lease>,
-}
-
-#[derive(Serialize, Deserialize)]
-struct Lease {
+pub(crate) struct Lease {
     /// The claim's zxid. A later claim has a larger one, so a storage system can refuse a worker
     /// that was replaced.
     token: u64,
@@ -32,17 +28,21 @@ pub(crate) enum Command {
     Add { text: String },
     /// Leases the oldest job that has no current lease.
     Claim { seconds: u32 },
-    /// Removes a job, unless another worker has claimed it since.
+    /// Removes a job, unless its lease has ended.
     Finish { id: u64, token: u64 },
+    /// Ends the leases that are due, if no other command comes to do so.
+    Expire {},
 }
 
-#[derive(Debug, PartialEq)]
+/// `Once` stores each client's latest reply.
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Reply {
     Queued { id: u64 },
     Claimed { id: u64, token: u64, text: String },
     Empty,
     Finished,
     StaleToken,
+    Expired,
 }
 
 impl StateMachine for Queue {
@@ -50,35 +50,38 @@ impl StateMachine for Queue {
     type Reply = Reply;
 
     fn apply_with(&mut self, command: Command, context: Context) -> Reply {
+        let now = context.elapsed;
+        self.leases.retain(|_, lease| lease.expires > now);
         match command {
             Command::Add { text } => {
                 self.last_id += 1;
-                self.jobs.insert(self.last_id, Job { text, lease: None });
+                self.jobs.insert(self.last_id, text);
                 Reply::Queued { id: self.last_id }
             }
             Command::Claim { seconds } => {
-                let is_free = |job: &Job| {
-                    job.lease
-                        .as_ref()
-                        .is_none_or(|it| it.expires <= context.elapsed)
-                };
-                let Some((&id, job)) = self.jobs.iter_mut().find(|(_, job)| is_free(job)) else {
+                let mut jobs = self.jobs.iter();
+                let Some((&id, text)) = jobs.find(|(id, _)| !self.leases.contains_key(id)) else {
                     return Reply::Empty;
                 };
-                let token = context.zxid.0;
-                let expires = context.elapsed + Duration::from_secs(seconds.into());
-                job.lease = Some(Lease { token, expires });
-                let text = job.text.clone();
+                let (token, text) = (context.zxid.0, text.clone());
+                let expires = now + Duration::from_secs(seconds.into());
+                self.leases.insert(id, Lease { token, expires });
                 Reply::Claimed { id, token, text }
             }
             Command::Finish { id, token } => {
-                let lease = self.jobs.get(&id).and_then(|job| job.lease.as_ref());
-                if lease.is_none_or(|lease| lease.token != token) {
+                if self.leases.get(&id).is_none_or(|it| it.token != token) {
                     return Reply::StaleToken;
                 }
+                self.leases.remove(&id);
                 self.jobs.remove(&id);
                 Reply::Finished
             }
+            Command::Expire {} => Reply::Expired,
         }
+    }
+
+    fn next_deadline(&self) -> Option<(Duration, Command)> {
+        let first = self.leases.values().map(|lease| lease.expires).min()?;
+        Some((first, Command::Expire {}))
     }
 }

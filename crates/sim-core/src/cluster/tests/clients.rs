@@ -1,4 +1,4 @@
-//! The clients that the guides show, and one with a bug in its retries.
+//! The tutorial's client, one that numbers its commands by hand, and one with a bug in its retries.
 
 #[path = "../../../../zab-node/examples/kv/map.rs"]
 mod map;
@@ -128,17 +128,11 @@ fn a_retry_with_a_new_number_is_caught_and_the_report_shows_the_first_attempt() 
 }
 
 #[test]
-fn the_guides_show_these_clients() {
-    let guides = [
-        include_str!("../../../../../docs/state-machines.md"),
-        include_str!("../../../../../docs/reusing-the-crates.md"),
-    ];
-    for guide in guides {
-        let mut blocks = guide
-            .split("```")
-            .filter_map(|it| it.strip_prefix("rust\n"));
-        let shown = blocks.find(|it| it.contains("timeout(")).unwrap();
-        let (_imports, code) = shown.split_once("\n\n").unwrap();
-        assert!(include_str!("clients.rs").contains(code), "{code}");
-    }
+fn the_tutorial_shows_its_client() {
+    let mut blocks = include_str!("../../../../../docs/reusing-the-crates.md")
+        .split("```")
+        .filter_map(|it| it.strip_prefix("rust\n"));
+    let shown = blocks.find(|it| it.contains("timeout(")).unwrap();
+    let (_imports, code) = shown.split_once("\n\n").unwrap();
+    assert!(include_str!("clients.rs").contains(code), "{code}");
 }

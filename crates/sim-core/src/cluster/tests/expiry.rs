@@ -1,4 +1,4 @@
-//! The guide's test of an expiry.
+//! Tests an expiry with `advance_clock`.
 
 use crate::{Cluster, ms};
 use serde::{Deserialize, Serialize};
