@@ -30,7 +30,12 @@ impl<M: StateMachine> Node<M> {
             "contradicted-leader-stays",
             return self.avoidance.is_drained
         );
-        self.avoidance.is_drained || self.is_contradicted()
+        // If both ranked last, the contradicted node could win every election.
+        let is_needed = || {
+            self.leader()
+                .is_some_and(|it| self.term.digests.contradicted.contains(&it))
+        };
+        self.is_contradicted() || self.avoidance.is_drained && !is_needed()
     }
 
     pub(super) fn set_drained(&mut self, is_drained: bool) {
@@ -72,14 +77,20 @@ impl<M: StateMachine> Node<M> {
     /// state to any follower that needs a snapshot.
     #[cold]
     pub(super) fn step_down_if_replaceable(&mut self) {
-        let can_lead = |server| {
-            !self.term.digests.contradicted.contains(&server)
-                && (self.is_contradicted() || !self.term.drained.contains(&server))
-        };
-        let mut learners = self.zab.synced_learners(0).into_iter();
-        if self.avoidance.steps_down_at <= self.now
-            && learners.any(|it| it.counted && can_lead(it.server))
+        if self.now < self.avoidance.steps_down_at {
+            return;
+        }
+        let mut voters = self.zab.synced_learners(0);
+        voters.retain(|it| it.counted && !self.term.digests.contradicted.contains(&it.server));
+        if voters
+            .iter()
+            .any(|it| !self.term.drained.contains(&it.server))
         {
+            self.tell_protocol(true);
+        } else if self.is_contradicted() && !voters.is_empty() {
+            for voter in voters {
+                self.tell_learner(voter.server, &Message::Contradicted);
+            }
             self.tell_protocol(true);
         }
     }

@@ -32,7 +32,8 @@ pub(super) enum Message {
     DiffersFrom(Zxid, ServerId),
     /// The state of a contradicted learner is right.
     Agrees(Zxid),
-    /// The learner was contradicted in an earlier term.
+    /// The learner was contradicted in an earlier term. A leader sends this to drained voters, if it
+    /// is contradicted and only they can replace it.
     Contradicted,
     /// The learner has begun to follow, and takes part in trials.
     Hello,
@@ -72,7 +73,10 @@ impl<M: StateMachine> Node<M> {
             Message::Digest(zxid, version, digest) => self.on_digest(from, zxid, version, digest),
             Message::DiffersFrom(zxid, peer) => self.on_difference(peer, zxid),
             Message::Agrees(zxid) => self.on_confirmed(zxid),
-            Message::Contradicted => _ = self.term.digests.contradicted.insert(from),
+            Message::Contradicted => {
+                self.term.digests.contradicted.insert(from);
+                self.update_avoidance();
+            }
             Message::Hello => self.on_hello(from),
             Message::Clock(wall_ms) => self.on_peer_clock(from, wall_ms),
             Message::AvoidsLeading(true) => _ = self.term.drained.insert(from),

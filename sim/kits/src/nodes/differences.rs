@@ -134,11 +134,19 @@ fn run(setup: &Setup, steps: &[Step]) {
             (node, Standing { skew, answers })
         }));
         check(setup.voters, cluster.leader(), &standings, &now);
-        let leader = cluster.leader();
         let could_lead = now
             .range(..setup.voters)
             .any(|(node, it)| it.answers && !drained.contains(node));
-        let is_left = !could_lead || leader.is_some_and(|it| !drained.contains(&it));
+        let is_left =
+            |it: &Cluster| !could_lead || it.leader().is_some_and(|it| !drained.contains(&it));
+        // The other voter may miss an election, and each such term lasts longer.
+        for _ in 0..60 {
+            if is_left(&cluster) {
+                break;
+            }
+            cluster.run_for(ms(1_000));
+        }
+        let (leader, is_left) = (cluster.leader(), is_left(&cluster));
         require!(
             DrainedNode,
             is_left,
