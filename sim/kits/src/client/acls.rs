@@ -25,7 +25,13 @@ pub(super) fn run(workload: &mut Workload<Seen>, steps: &[Step]) {
     workload.clients(1, async |client, seen| operate(client, &seen.acls).await);
     // These act on news that their own server may not have.
     workload.at_each_server(async |client, seen| inherit(client, &seen.acls).await);
-    workload.run(steps);
+    let lag = [
+        Step::Isolate(vivarium_sim::Group::OutsideQuorum),
+        Step::Wait(400),
+        Step::Recover,
+        Step::Wait(300),
+    ];
+    workload.run(&[&lag.repeat(4), steps].concat());
 }
 
 /// Creates a znode, and changes its ACL.

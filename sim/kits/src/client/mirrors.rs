@@ -49,7 +49,12 @@ pub(super) fn run(workload: &mut Workload<Seen>, steps: &[Step]) {
     });
     workload.clients(2, async |client, _| change(client).await);
     add_clients(workload, 2, take_part);
-    workload.run(steps);
+    let loss = [
+        Step::AwaitCommit,
+        Step::LoseReply(vivarium_sim::Group::Clients),
+        Step::Wait(700),
+    ];
+    workload.run(&[steps, &loss.repeat(4)].concat());
     workload.seen.mirrors.is_over.set(true);
     workload.simulation.run_for(SESSION_TIMEOUT * 6);
     workload.once(async |client, seen| check(client, &seen.mirrors).await);
@@ -58,6 +63,14 @@ pub(super) fn run(workload: &mut Workload<Seen>, steps: &[Step]) {
 async fn change(client: &Client) -> Result<(), Error> {
     let path = ["/node/a", "/node/b", "/node/a/b", "/node/a/b/c", KEPT][random(5)];
     let changed = match random(3) {
+        // No later change makes up for a read of this znode that is lost with its connection.
+        _ if random(6) == 0 => {
+            let path = format!("{TREE}/{}", unique());
+            client
+                .create(&path, b"", CreateMode::Persistent, &Acl::open())
+                .await
+                .map(drop)
+        }
         _ if path == KEPT => client.delete(path, None).await,
         0 => client.delete(path, None).await,
         1 => client

@@ -42,6 +42,7 @@ struct Setup {
     /// It gives the default timeouts, so that no link is slower than a tick.
     seed: u64,
     voters: usize,
+    novelty: Novelty,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -50,10 +51,10 @@ enum Step {
     Switch(usize),
     /// All old nodes but at most one are upgraded.
     UpgradeAllBut(usize),
-    /// Each node gets an old command, and each new node this one between two old ones.
-    Use(Novelty),
+    /// Each node gets an old command, and each new node a new one between two old ones.
+    Use,
     /// The same while a node is down.
-    UseWithout(usize, Novelty),
+    UseWithout(usize),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -67,15 +68,15 @@ pub(super) fn play(rng: &mut Rng, steps: &mut Rng, may_shrink: &mut dyn FnMut() 
     let setup = Setup {
         seed: rng.below(1 << 32) * 3,
         voters: rng.pick(&[2, 3, 3, 3, 5]),
+        novelty: rng.pick(&[Novelty::Variant, Novelty::FilledField, Novelty::FalseField]),
     };
-    let steps = (0..steps.range(3, 12)).map(|_| {
+    let steps = (0..steps.range(3, 16)).map(|_| {
         let node = steps.index(setup.voters);
-        let novelty = steps.pick(&[Novelty::Variant, Novelty::FilledField, Novelty::FalseField]);
         match steps.below(12) {
-            0..4 => Step::Switch(node),
-            4..6 => Step::UpgradeAllBut(steps.index(setup.voters * 2)),
-            6 if setup.voters > 2 => Step::UseWithout(node, novelty),
-            _ => Step::Use(novelty),
+            0..3 => Step::Switch(node),
+            3..6 => Step::UpgradeAllBut(steps.index(setup.voters * 2)),
+            6 if setup.voters > 2 => Step::UseWithout(node),
+            _ => Step::Use,
         }
     });
     let run = |steps: &[Step]| run(&setup, steps);
@@ -104,11 +105,11 @@ fn run(setup: &Setup, steps: &[Step]) {
                 old.extract_if(.., |node| *node != kept)
                     .for_each(|node| cluster.upgrade(node));
             }
-            Step::Use(novelty) => use_novelty(&mut cluster, setup, &old, None, novelty),
-            Step::UseWithout(node, novelty) => {
+            Step::Use => use_novelty(&mut cluster, setup, &old, None),
+            Step::UseWithout(node) => {
                 cluster.inflict(Fault::Crash(node));
                 cluster.run_for(ms(4_000));
-                use_novelty(&mut cluster, setup, &old, Some(node), novelty);
+                use_novelty(&mut cluster, setup, &old, Some(node));
                 cluster.inflict(Fault::Restart(node));
             }
         }
@@ -124,15 +125,9 @@ fn run(setup: &Setup, steps: &[Step]) {
     cluster.settle();
 }
 
-fn use_novelty(
-    cluster: &mut Cluster,
-    setup: &Setup,
-    old: &BTreeSet<usize>,
-    absent: Option<usize>,
-    novelty: Novelty,
-) {
+fn use_novelty(cluster: &mut Cluster, setup: &Setup, old: &BTreeSet<usize>, absent: Option<usize>) {
     let mut new = Command::direct(1);
-    match novelty {
+    match setup.novelty {
         Novelty::Variant => new.action = Action::Audit,
         Novelty::FilledField => new.tag = Some(0),
         Novelty::FalseField => new.is_urgent = false,

@@ -110,7 +110,24 @@ fn draw_steps(nodes: usize, rng: &mut Rng) -> Vec<Step> {
     // Short lists too, because a later election ends some mistakes before they show.
     let count = if rng.percent(50) { 1..4 } else { 4..16 };
     let mut steps = Vec::new();
-    for fault in draw(&sim_core::faults(nodes, count), rng) {
+    let mut faults = draw(&sim_core::faults(nodes, count), rng);
+    // A node whose clock is wrong comes to lead, while it has commands to send again.
+    if rng.percent(20) {
+        faults.retain(|fault| !matches!(fault, Fault::StepClock(..)));
+        let (wrong, burst) = (
+            Step::ShiftClockMs(rng.index(nodes), 86_400_000),
+            Step::Burst(rng.below(1 << 32)),
+        );
+        steps.extend([
+            wrong,
+            burst,
+            Step::WaitMicros(SECOND),
+            Step::PauseLeader,
+            burst,
+        ]);
+        steps.extend([Step::WaitMicros(3 * SECOND), Step::Inflict(Fault::Heal)]);
+    }
+    for fault in faults {
         steps.extend([Step::Burst(rng.below(1 << 32)), Step::Inflict(fault)]);
         for _ in 0..2 {
             let (at, member) = (rng.index(nodes), rng.index(nodes));
