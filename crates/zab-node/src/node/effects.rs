@@ -20,12 +20,13 @@ impl<M: StateMachine> Node<M> {
                 self.outputs.push_back(Output::Send { link, bytes });
             }
             links::Effect::Close { link } => self.outputs.push_back(Output::Close { link }),
-            links::Effect::Zab(ZabInput::Notification { notification, .. })
-                if self.ignores(&notification) => {}
+            links::Effect::Zab(ZabInput::Notification { from, notification })
+                if !self.admits(from, &notification) => {}
             links::Effect::Zab(input) => self.work.push_back(Work::Zab(input)),
             links::Effect::Hint(voters) => {
                 self.hinted_voters = voters;
                 self.update_routes();
+                self.send_withheld();
             }
             links::Effect::Refused { to, port } => self.dials.on_refused(to, port),
             links::Effect::Rejected { why, .. } => self.notify(Notice::PeerRejected(why)),

@@ -8,13 +8,15 @@
 //! 3. It leads a new, empty cluster beside that of B and C, and both acknowledge commands.
 
 use super::{Node, Settings, StartError, StateMachine, marks};
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::format;
 use alloc::string::String;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 use wal::{Disk, Recovered, Unread, Wal};
-use zab_core::Notification;
-use zk_types::{Epoch, Standing, Zxid, mutant};
+use zab_core::io::Message;
+use zab_core::{LinkId, Notification};
+use zk_types::{Epoch, ServerId, Standing, Zxid, mutant};
 
 /// Marks an unused disk as that of a new cluster's node, and starts nothing. A node that is the
 /// only voter in [`Settings::members`] does not [start](crate::Node::start) from an empty disk
@@ -85,22 +87,69 @@ pub(super) fn check_mark<D: Disk>(
     Ok(false)
 }
 
+/// Enough for one link to each peer. Older ones are closed.
+const WITHHELD_MAX: usize = 256;
+
+/// What a node keeps while it misses its volume.
+#[derive(Default)]
+pub(super) struct Unmounted {
+    /// The peers whose last notification has offered data.
+    peers_with_data: BTreeSet<ServerId>,
+    withheld: VecDeque<(LinkId, Message)>,
+}
+
 impl<M: StateMachine> Node<M> {
     /// Whether this node has served before, and has no data.
     pub(super) fn misses_its_volume(&self) -> bool {
         self.settings.has_served && self.zab.last_zxid() == Zxid::ZERO
     }
 
-    /// A node that misses its volume takes no notice of peers that offer an empty cluster. Otherwise:
+    /// A node that misses its volume avoids peers that offer an empty cluster. Otherwise:
     ///
     /// 1. All nodes start before their volumes are mounted.
     /// 2. All are empty, so they bootstrap a cluster, and answer reads from an empty state.
-    ///
-    /// A leader is no longer fresh, and a restored node votes for its data, so both are heard.
-    pub(super) fn ignores(&self, notification: &Notification) -> bool {
+    fn avoids_empty_peers(&self) -> bool {
         mutant!("unmounted-nodes-found-a-cluster", return false);
         self.misses_its_volume()
-            && notification.standing == Standing::Fresh
-            && notification.vote.is_none_or(|vote| vote.zxid == Zxid::ZERO)
+    }
+
+    /// Whether the protocol may see a notification. A leader is no longer fresh, and a restored node
+    /// votes for its data, so both pass.
+    pub(super) fn admits(&mut self, from: ServerId, notification: &Notification) -> bool {
+        if !self.avoids_empty_peers() {
+            return true;
+        }
+        // An empty node that is to be preferred votes with the zxid 1, so only an epoch shows data.
+        let offers_data = notification.standing != Standing::Fresh
+            || (notification.vote).is_some_and(|vote| vote.zxid.epoch() > Epoch(0));
+        if offers_data {
+            self.unmounted.peers_with_data.insert(from);
+            self.send_withheld();
+        } else {
+            self.unmounted.peers_with_data.remove(&from);
+        }
+        offers_data
+    }
+
+    /// A node without a leader introduces itself to all voters. An empty candidate would count that
+    /// towards its bootstrap, so the message waits until a cluster is known to have data. The link's
+    /// handshake still gets this node a hint, which is all that a former member receives.
+    #[cold]
+    pub(super) fn introduce(&mut self, link: LinkId, message: Message) {
+        let withheld = &mut self.unmounted.withheld;
+        if withheld.len() == WITHHELD_MAX {
+            withheld.pop_front();
+        }
+        withheld.push_back((link, message));
+        self.send_withheld();
+    }
+
+    pub(super) fn send_withheld(&mut self) {
+        let has_offer = !self.unmounted.peers_with_data.is_empty() || self.hinted_voters.is_some();
+        if has_offer || !self.avoids_empty_peers() {
+            for (link, message) in core::mem::take(&mut self.unmounted.withheld) {
+                self.links.send(link, message);
+            }
+        }
     }
 }

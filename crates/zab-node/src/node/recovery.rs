@@ -15,13 +15,13 @@ use core::time::Duration;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 use wal::{Archive, DataIdentity, Disk, FoundError, Losses, RecoveryError, RefoundError, Refused};
-use wal::{SnapshotError, SnapshotReader, SnapshotSink, Wal};
+use wal::{DiskOp, File, SnapshotError, SnapshotReader, SnapshotSink, Wal};
 use zk_types::{Record, RecordBody, ServerId, SnapshotMeta, mutant};
 
 /// How far the clock that dated a backup may be ahead of this one.
 const CLOCK_TOLERANCE: Duration = Duration::from_mins(5);
 
-/// Owns restored data until its last write. No node has this id, so none starts after a crash.
+/// The first owner of restored data. No node has this id, so none takes the data for its own log.
 const NOBODY: ServerId = ServerId(256);
 
 /// Why a backup cannot be restored. `E` is the disk's error. Only [`RestoreError::Disk`] leaves
@@ -98,10 +98,33 @@ pub fn restore<M: StateMachine, D: Disk>(
         &mut chunks.into_iter(),
     )?;
     Wal::create_history(disk, identity, &header.history)?;
-    Wal::finish_import(disk)?;
     let age = wall_time.saturating_sub(time);
     mutant!("restore-ignores-the-age", age = Duration::ZERO);
-    Wal::refound_aged(disk, settings.me, Losses::Refused, age).map_err(RestoreError::Disk)
+    Wal::refound_aged(&mut Importing(disk), settings.me, Losses::Refused, age)
+        .map_err(RestoreError::Disk)?;
+    // Last, or after a crash a node could start without the skipped epochs.
+    Ok(Wal::finish_import(disk)?)
+}
+
+/// Hides the markers of an import, which would make `refound` refuse the disk.
+struct Importing<'d, D>(&'d mut D);
+
+impl<D: Disk> Disk for Importing<'_, D> {
+    type Error = D::Error;
+
+    fn list(&mut self) -> Result<Vec<(File, u64)>, D::Error> {
+        let mut files = self.0.list()?;
+        files.retain(|(file, _)| !file.name.starts_with(Wal::IMPORT_MARKER));
+        Ok(files)
+    }
+
+    fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, D::Error> {
+        self.0.run(op)
+    }
+
+    fn is_unreadable(error: &D::Error) -> bool {
+        D::is_unreadable(error)
+    }
 }
 
 /// Checks the whole file, and that `M` can load the state in it.

@@ -28,6 +28,8 @@ pub(super) struct Timer {
     last: Option<(Duration, Bytes, Instant)>,
     /// When to look again, unless the state changes first.
     paused_until: Option<Instant>,
+    /// Whether the command needs a trial. Otherwise those of other commands do not delay it.
+    needs_trial: bool,
     has_warned: bool,
 }
 
@@ -60,7 +62,7 @@ impl<M: StateMachine> Node<M> {
             && !self.is_contradicted()
             && self.shutdown.is_none()
             && self.may_log_directly()
-            && !self.term.trials.is_under_way()
+            && !(timer.needs_trial && self.term.trials.is_under_way())
             && self.do_all_voters_read_trials();
         is_free.then(|| timer.paused_until.map_or(self.now, |it| it.max(self.now)))
     }
@@ -102,7 +104,9 @@ impl<M: StateMachine> Node<M> {
         if repeat_at.is_some_and(|at| at > self.now) {
             return repeat_at;
         }
-        match self.try_command(shape, &body) {
+        let verdict = self.try_command(shape, &body);
+        self.term.timer.needs_trial = matches!(verdict, Verdict::Pending);
+        match verdict {
             Verdict::Pending => return None,
             Verdict::Refused => {}
             Verdict::Passed => {

@@ -60,6 +60,11 @@ fn lost_commands_are_not_sent_again_and_hold_up_no_others() {
     for (subset, at, waits_ms) in (0..64).map(|it| (it % 16, it / 16 % 2, it / 32 * 3_000)) {
         let (mut network, nodes) = Network::serving(|_| ());
         let node = nodes[usize::from(at == 1)];
+        // Only commands that have passed their trials leave.
+        let tried = [0, 9];
+        for command in tried {
+            network.ask(node, command).unwrap();
+        }
         network.cut_off.insert(node);
         (0..4).for_each(|command| network.submit_once(node, command));
         network.run_for(waits_ms);
@@ -77,7 +82,7 @@ fn lost_commands_are_not_sent_again_and_hold_up_no_others() {
         kept.push(4);
         network.cut_off.clear();
         network.run_for(5_000);
-        assert_eq!(network.state(node), kept);
+        assert_eq!(network.state(node), [&tried[..], &kept].concat());
         assert!(kept.iter().all(|id| network.answers[id] == Ok(())));
     }
 }
@@ -85,6 +90,7 @@ fn lost_commands_are_not_sent_again_and_hold_up_no_others() {
 #[test]
 fn what_has_left_takes_room_until_its_true_outcome_is_known() {
     let (mut network, [leader, node, other]) = Network::serving(|it| it.requests_max = 3);
+    network.ask(node, 9).unwrap();
     network.submit_once(node, 1);
     let (id, command) = (RequestId(2), 2);
     network.give(node, Input::Submit { id, command });
@@ -93,7 +99,7 @@ fn what_has_left_takes_room_until_its_true_outcome_is_known() {
     (1..=3).for_each(|id| network.cancel(node, id));
     network.submit_once(node, 4);
     network.run_for(1_000);
-    assert_eq!(network.state(leader), [1, 2]);
+    assert_eq!(network.state(leader), [9, 1, 2]);
     let answers: Vec<_> = network.answers.into_values().collect();
     assert_eq!(answers, [Ok(()), Ok(()), Ok(()), Err(Busy)]);
 }

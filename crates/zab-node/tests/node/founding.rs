@@ -5,7 +5,9 @@ use crate::single::{run, settings, start, submit};
 use sim_environment::SimDisk;
 use std::assert_matches;
 use std::time::Duration;
-use zab_node::{Disk, DiskOp, Instant, Node, ServerId, Settings, StartError, found};
+use zab_node::{
+    Disk, DiskOp, Input, Instant, Need, Node, RequestId, ServerId, Settings, StartError, found,
+};
 
 fn is_refused(settings: Settings, disk: &mut SimDisk) -> bool {
     let started = Node::<Numbers>::start(settings, disk, Instant::ZERO, Duration::ZERO);
@@ -54,6 +56,44 @@ fn neither_a_leftover_mark_nor_a_start_with_another_list_permits_a_second_cluste
     three.seed = [8; 32];
     start::<Numbers>(three, &mut disk);
     assert!(is_refused(settings(1), &mut disk));
+}
+
+#[test]
+fn a_node_that_misses_its_volume_helps_no_empty_cluster() {
+    for unmounted in [&[1][..], &[3], &[1, 2, 3]] {
+        let mut network = Network::default();
+        (1..=3).for_each(|id| network.start(id, |it| it.has_served = unmounted.contains(&id)));
+        network.run_for(60_000);
+        let serves = network.nodes.values().any(|it| it.leader().is_some());
+        assert!(!serves, "{unmounted:?}: {:?}", network.notices);
+        assert_eq!(
+            network.nodes[&unmounted[0]].waiting().unwrap().need,
+            Need::Volume
+        );
+    }
+}
+
+#[test]
+fn a_node_that_misses_its_volume_joins_a_leader_also_after_its_removal() {
+    for is_removed in [false, true] {
+        let (mut network, [leader, node, _]) = Network::serving(|_| ());
+        network.write(leader, [7]);
+        if is_removed {
+            let (id, server) = (RequestId(0), ServerId(node));
+            network.give(leader, Input::RemoveMember { id, server });
+            network.run_for(1_000);
+        }
+        network.kill(node);
+        network.disks.remove(&node);
+        network.start(node, |it| it.has_served = true);
+        network.run_for(5_000);
+        assert_eq!(
+            network.state(node),
+            [7],
+            "{is_removed}: {:?}",
+            network.notices
+        );
+    }
 }
 
 #[test]

@@ -2,7 +2,9 @@
 #![allow(clippy::unwrap_used, reason = "a test that is wrong may panic")]
 
 mod addresses;
+mod backups;
 mod cancelling;
+mod contradictions;
 mod failures;
 mod founding;
 mod link_timers;
@@ -13,6 +15,7 @@ mod needs;
 mod network;
 mod notices;
 mod old_shell;
+mod once;
 mod property;
 mod reads;
 mod rejections;
@@ -22,7 +25,9 @@ mod shared_records;
 mod shell_mistakes;
 mod single;
 mod time;
+mod timers;
 mod transfers;
+mod trials;
 mod versions;
 mod wire;
 

@@ -1,9 +1,10 @@
 //! Nodes with the default timeouts on a network without delays, for tests that choose each input.
 
 use crate::single::{Rounds, found_once, settings};
-use crate::versions::{Narrow, for_narrow};
+use crate::versions::{Narrow, for_old_node};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::Write;
 use std::time::Duration;
 use zab_node::{
     Context, Directory, Disk, DiskOp, File, FreeSpace, Input, Instant, LinkId, MemberAddress,
@@ -26,16 +27,20 @@ impl StateMachine for Numbers {
 
 pub(crate) type End = (u64, LinkId);
 
+pub(crate) type Network = Mixed<Numbers, Narrow>;
+
 #[derive(Default)]
-pub(crate) struct Network {
-    pub(crate) nodes: BTreeMap<u64, Node<Numbers>>,
+pub(crate) struct Mixed<New: StateMachine, Old: StateMachine> {
+    pub(crate) nodes: BTreeMap<u64, Node<New>>,
     /// The nodes that run an earlier version of the state machine.
-    pub(crate) old_nodes: BTreeMap<u64, Node<Narrow>>,
+    pub(crate) old_nodes: BTreeMap<u64, Node<Old>>,
     pub(crate) disks: BTreeMap<u64, MemoryDisk>,
     /// All that these nodes send or are sent is lost.
     pub(crate) cut_off: BTreeSet<u64>,
     /// All that these nodes are sent is lost.
     pub(crate) deaf: BTreeSet<u64>,
+    /// A frame that is cut from all that a node sends.
+    pub(crate) omitted: BTreeMap<u64, Vec<u8>>,
     /// These nodes' disks complete no task.
     pub(crate) hung: BTreeSet<u64>,
     /// These nodes' disks report that they have no free space, and hang at a snapshot.
@@ -44,6 +49,8 @@ pub(crate) struct Network {
     pub(crate) contexts: Vec<Context>,
     pub(crate) stops: Vec<(u64, UnknownCommand)>,
     pub(crate) answers: BTreeMap<u64, Result<(), RequestError>>,
+    /// The file of each [`Output::Backup`].
+    pub(crate) backups: Vec<Vec<u8>>,
     pub(crate) notices: Vec<(u64, Notice)>,
     /// Each [`Output::Members`].
     pub(crate) lists: Vec<(u64, BTreeMap<ServerId, MemberAddress>)>,
@@ -55,10 +62,10 @@ pub(crate) struct Network {
     starts: u16,
 }
 
-impl Network {
+impl<New: StateMachine<Reply = ()>, Old: StateMachine<Reply = ()>> Mixed<New, Old> {
     /// Three nodes that serve. Also returns the leader and its followers.
-    pub(crate) fn serving(change: fn(&mut Settings)) -> (Network, [u64; 3]) {
-        let mut network = Network::default();
+    pub(crate) fn serving(change: fn(&mut Settings)) -> (Self, [u64; 3]) {
+        let mut network = Self::default();
         (1..=3).for_each(|id| network.start(id, change));
         network.run_for(2_000);
         let leader = network.nodes[&1].leader().unwrap().0;
@@ -115,34 +122,20 @@ impl Network {
     }
 
     /// Passes an input, and leaves the batch open.
-    pub(crate) fn give(&mut self, id: u64, input: Input<'_, u64>) {
+    pub(crate) fn give(&mut self, id: u64, input: Input<'_, New::Command>) {
         if let Some(node) = self.nodes.get_mut(&id) {
             node.step(self.now, input);
         } else if let Some(node) = self.old_nodes.get_mut(&id) {
-            node.step(self.now, for_narrow(&input));
+            node.step(self.now, for_old_node(&input));
         }
     }
 
-    /// The number is both the command and its request's id.
-    pub(crate) fn submit_once(&mut self, node: u64, command: u64) {
-        let id = RequestId(command);
+    /// Submits a command, and returns its answer.
+    pub(crate) fn ask(&mut self, node: u64, command: New::Command) -> Result<(), RequestError> {
+        let id = RequestId(u64::MAX);
         self.give(node, Input::SubmitOnce { id, command });
-    }
-
-    /// Gives each command a record of its own.
-    pub(crate) fn write(&mut self, node: u64, commands: impl IntoIterator<Item = u64>) {
-        for command in commands {
-            self.submit_once(node, command);
-            self.run_for(1);
-        }
-    }
-
-    pub(crate) fn cancel(&mut self, node: u64, id: u64) {
-        self.give(node, Input::Cancel { id: RequestId(id) });
-    }
-
-    pub(crate) fn state(&self, id: u64) -> &[u64] {
-        &self.nodes[&id].state().0
+        self.run_for(0);
+        self.answers.remove(&id.0).unwrap()
     }
 
     pub(crate) fn run_for(&mut self, millis: u64) {
@@ -150,7 +143,7 @@ impl Network {
     }
 
     /// Calls `watch` after each output.
-    pub(crate) fn run_watching(&mut self, millis: u64, mut watch: impl FnMut(&Network)) {
+    pub(crate) fn run_watching(&mut self, millis: u64, mut watch: impl FnMut(&Self)) {
         let end = self.now + Duration::from_millis(millis);
         let mut rounds = Rounds::default();
         loop {
@@ -172,7 +165,7 @@ impl Network {
         }
     }
 
-    fn step(&mut self, id: u64, input: Input<'_, u64>) {
+    fn step(&mut self, id: u64, input: Input<'_, New::Command>) {
         self.give(id, input);
         self.give(id, Input::BatchEnd);
     }
@@ -241,8 +234,13 @@ impl Network {
                 }
             }
             Output::Dial { link, address, .. } => self.dial((me, link), address),
-            Output::Send { link, bytes } => match self.wires.get(&(me, link)) {
+            Output::Send { link, mut bytes } => match self.wires.get(&(me, link)) {
                 Some(&(to, link)) if self.passes(me, to) => {
+                    if let Some(frame) = self.omitted.get(&me)
+                        && let Some(at) = bytes.windows(frame.len()).position(|it| it == frame)
+                    {
+                        bytes.drain(at..at + frame.len());
+                    }
                     self.step(
                         to,
                         Input::Bytes {
@@ -254,12 +252,41 @@ impl Network {
                 _ => {}
             },
             Output::Close { link } => self.close((me, link)),
+            Output::Backup { backup, .. } => {
+                let mut file = Vec::new();
+                backup.write(|bytes| file.write_all(bytes)).unwrap();
+                self.backups.push(file);
+            }
             Output::Changed(change) => self.contexts.push(change.context),
             Output::Notice(notice) => self.notices.push((me, notice)),
             Output::Members(members) => self.lists.push((me, members)),
             Output::Stop(error) => self.stops.push((me, error)),
             _ => {}
         }
+    }
+}
+
+impl<Old: StateMachine<Reply = ()>> Mixed<Numbers, Old> {
+    /// The number is both the command and its request's id.
+    pub(crate) fn submit_once(&mut self, node: u64, command: u64) {
+        let id = RequestId(command);
+        self.give(node, Input::SubmitOnce { id, command });
+    }
+
+    /// Gives each command a record of its own.
+    pub(crate) fn write(&mut self, node: u64, commands: impl IntoIterator<Item = u64>) {
+        for command in commands {
+            self.submit_once(node, command);
+            self.run_for(1);
+        }
+    }
+
+    pub(crate) fn cancel(&mut self, node: u64, id: u64) {
+        self.give(node, Input::Cancel { id: RequestId(id) });
+    }
+
+    pub(crate) fn state(&self, id: u64) -> &[u64] {
+        &self.nodes[&id].state().0
     }
 }
 

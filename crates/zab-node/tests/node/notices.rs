@@ -259,12 +259,13 @@ fn a_node_reports_what_has_happened() {
 #[test]
 fn a_reply_is_lost_if_a_snapshot_covers_its_command() {
     let mut network = with_old_nodes(&[], small_window);
+    network.write(1, [1]);
     network.deaf.insert(1);
-    network.write(1, [0]);
-    network.write(3, 1..50);
+    network.write(1, [2]);
+    network.write(3, 3..50);
     network.run_for(3_000);
     network.deaf.clear();
     network.run_for(5_000);
-    assert_eq!(network.answers[&0], Err(RequestError::ReplyLost));
-    assert_eq!(network.state(1), Vec::from_iter(0..50));
+    assert_eq!(network.answers[&2], Err(RequestError::ReplyLost));
+    assert_eq!(network.state(1), Vec::from_iter(1..50));
 }

@@ -73,7 +73,7 @@ fn parts(
             tag::STRUCT => name(tokens)?,
             tag::MAP | tag::FLATTENED => walk(tokens, path, names)?,
             // Otherwise each byte of an id or a hash would be a name.
-            _ if tokens.peek() == Some(tag::U8_RUN) => {
+            _ if tokens.peek() >= Some(tag::U8_RUN) => {
                 tokens.tag()?;
                 let mut any = u8::from_be_bytes(tokens.array()?);
                 while let Some(byte) = tokens.next_in_run() {
@@ -86,8 +86,11 @@ fn parts(
         };
         let is_enum_tag = tokens.peek() == Some(tag::ENUM_TAG);
         let value = walk(tokens, mix(path, key), names)?;
-        if is_enum_tag || tag == tag::TUPLE {
+        if is_enum_tag {
             path = mix(path, value);
+        } else if tag == tag::TUPLE {
+            // Only the position counts. Otherwise each array of variants would have new names.
+            path = mix(path, 0);
         }
     }
     tokens.tag()?;

@@ -10,10 +10,12 @@
 
 use super::fields::{self, Field};
 use super::token::{Error, Tokens};
+use super::unknown_fields::SAMPLES_MAX;
 use super::writer::{self, Purpose};
 use super::{Encoding, have_same_contents};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
+use core::ops::Range;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use zk_types::mutant;
@@ -38,33 +40,27 @@ pub(super) fn check<T: Serialize + DeserializeOwned>(
     let Some(listing) = encode(value).filter(|it| it != stored) else {
         return Ok(());
     };
-    let mut skipped = BTreeMap::new();
-    each_field(stored, |key, field| {
-        if field.hash == 0 {
-            skipped.entry(key).or_insert(field.entry.start);
-        }
-    });
-    each_field(&listing, |key, _| _ = skipped.remove(&key));
-    let owners = BTreeSet::from_iter(skipped.keys().map(|(owner, _)| *owner));
-    if owners.is_empty() {
-        return Ok(());
-    }
-    let mut missing = BTreeSet::new();
-    each_field(&listing, |key, _| {
-        missing.extend(owners.contains(&key.0).then_some(key));
-    });
-    each_field(stored, |key, _| _ = missing.remove(&key));
-    for ((owner, old), start) in skipped {
-        let Some(rest) = stored[start..].strip_prefix(&encode_name(old)[..]) else {
+    let skipped = skipped_fields(stored, &listing);
+    let owners = BTreeSet::from_iter(skipped.iter().map(|((owner, _), _)| *owner));
+    let missing = missing_fields(stored, &listing, &owners);
+    for ((owner, old), entry) in skipped {
+        let Some(empty) = stored[entry.clone()].strip_prefix(&encode_name(old)[..]) else {
             continue;
         };
+        let recode_with = |new_entry: &[u8]| {
+            let edited = [&stored[..entry.start], new_entry, &stored[entry.end..]].concat();
+            encode(&Encoding::Tokens.decode_strictly(&edited).ok()?)
+        };
+        let has_effect =
+            |new: &[u8]| recode_with(new).is_none_or(|it| !have_same_contents(&listing, &it));
+        // The type may know the field under an `alias`, or in this variant only.
+        let is_known = || has_effect(&stored[entry.clone()].repeat(2)) || has_effect(&[]);
         for &(_, new) in missing.iter().filter(|(other, _)| *other == owner) {
-            let edited = [&stored[..start], &encode_name(new), rest].concat();
             // A zero that is read as `Some(0)` says nothing against a default of `None`.
-            if let Ok(other) = Encoding::Tokens.decode_strictly::<T>(&edited)
-                && let Some(other) = encode(&other)
+            if let Some(other) = recode_with(&[&encode_name(new), empty].concat())
                 && !have_same_contents(&listing, &other)
                 && count_filled(&other, (owner, new)) <= count_filled(&listing, (owner, new))
+                && !is_known()
             {
                 return Err(Error::other(format_args!(
                     "unknown field `{old}` is empty, but the missing field `{new}` has another default; if it was \
@@ -74,6 +70,60 @@ pub(super) fn check<T: Serialize + DeserializeOwned>(
         }
     }
     Ok(())
+}
+
+/// Samples of the empty fields that occur more often in `stored` than in `listing`.
+fn skipped_fields<'b>(stored: &'b [u8], listing: &'b [u8]) -> Vec<(Key<'b>, Range<usize>)> {
+    let mut counts = BTreeMap::<_, (usize, usize)>::new();
+    each_field(stored, |key, field| {
+        if field.hash == 0 {
+            counts.entry(key).or_default().0 += 1;
+        }
+    });
+    if counts.is_empty() {
+        return Vec::new();
+    }
+    each_field(listing, |key, field| {
+        if let Some((_, listed)) = counts.get_mut(&key) {
+            *listed += usize::from(field.hash == 0);
+        }
+    });
+    counts.retain(|_, (stored, listed)| stored > listed);
+    if counts.is_empty() {
+        return Vec::new();
+    }
+    let mut groups = BTreeMap::<_, BTreeMap<_, _>>::new();
+    each_field(stored, |key, field| {
+        if let (0, Some(&(_, listed))) = (field.hash, counts.get(&key)) {
+            // The variants of an enum with `tag` have one owner, and only some may skip the field.
+            let (samples, is_shared) = (groups.entry(key).or_default(), listed > 0);
+            if samples.is_empty() || is_shared && samples.len() < SAMPLES_MAX {
+                samples.entry(field.place.shape).or_insert(field.entry);
+            }
+        }
+    });
+    let samples = groups.into_iter();
+    (samples.flat_map(|(key, it)| it.into_values().map(move |entry| (key, entry)))).collect()
+}
+
+/// The fields of these owners that `stored` lacks everywhere, or that have gained a value somewhere.
+fn missing_fields<'b>(stored: &'b [u8], listing: &'b [u8], owners: &BTreeSet<u64>) -> Vec<Key<'b>> {
+    if owners.is_empty() {
+        return Vec::new();
+    }
+    let mut counts = BTreeMap::<_, (usize, Option<usize>)>::new();
+    each_field(listing, |key, field| {
+        if owners.contains(&key.0) {
+            counts.entry(key).or_default().0 += usize::from(field.hash != 0);
+        }
+    });
+    each_field(stored, |key, field| {
+        if let Some((_, stored)) = counts.get_mut(&key) {
+            *stored.get_or_insert(0) += usize::from(field.hash != 0);
+        }
+    });
+    counts.retain(|_, (listed, stored)| stored.is_none_or(|it| it < *listed));
+    counts.into_keys().collect()
 }
 
 fn encode_name(name: &str) -> Vec<u8> {

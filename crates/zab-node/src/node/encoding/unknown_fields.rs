@@ -21,7 +21,7 @@ use zk_types::mutant;
 
 /// How many suspects with the same name and owner are tried. Each try decodes the whole value, and
 /// a large state can have millions, which nearly always belong to one type.
-const SAMPLES_MAX: usize = 32;
+pub(super) const SAMPLES_MAX: usize = 32;
 
 /// A string that names no variant.
 const NO_VARIANT: &[u8] = &[tag::SHORT_STR + 1, 0];
@@ -37,15 +37,31 @@ pub(super) fn check<T: Serialize + DeserializeOwned>(
     stored: &[u8],
     value: &T,
 ) -> Result<(), Error> {
+    other_copy(encoding, stored, value).map_or(Ok(()), |copy| compare::<T>(encoding, stored, &copy))
+}
+
+/// Encodes `value` again. Returns `None` if that shows no difference from `stored`.
+pub(super) fn other_copy<T: Serialize>(
+    encoding: Encoding,
+    stored: &[u8],
+    value: &T,
+) -> Option<Vec<u8>> {
+    let copy = encoding.encode(value, Vec::new()).ok();
+    copy.filter(|copy| copy != stored)
+}
+
+/// As [`check`], with the result of [`other_copy`].
+pub(super) fn compare<T: Serialize + DeserializeOwned>(
+    encoding: Encoding,
+    stored: &[u8],
+    copy: &[u8],
+) -> Result<(), Error> {
     mutant!("unknown-field-skipped", return Ok(()));
     let encode = |value: &T| encoding.encode(value, Vec::new()).ok();
-    let Some(copy) = encode(value).filter(|copy| copy != stored) else {
-        return Ok(());
-    };
     let recode = |bytes: &[u8]| encode(&encoding.decode_strictly(bytes).ok()?);
     let unknown = match encoding {
-        Encoding::Tokens => find(stored, &copy, &recode),
-        Encoding::Cbor => find_in_cbor(stored, &copy, &recode),
+        Encoding::Tokens => find(stored, copy, &recode),
+        Encoding::Cbor => find_in_cbor(stored, copy, &recode),
         Encoding::Postcard => unreachable!("postcard has no names"),
     };
     unknown.map_or(Ok(()), |reason| Err(Error::other(reason)))

@@ -27,7 +27,7 @@ enum External<T> {
 
 #[derive(Serialize, Deserialize)]
 #[serde(tag = "kind")]
-enum Tagged<T> {
+pub(super) enum Tagged<T> {
     Only(T),
 }
 
