@@ -87,7 +87,9 @@ impl Setup {
 
     fn build(&self) -> Cluster {
         let ([save, digest, restore], requests_max) = (self.pause_ms.map(ms), self.requests_max);
+        let skips_trials = self.seed % 4 == 1;
         let builder = Cluster::builder(self.seed, self.voters).settings(move |it| {
+            it.skips_trials = skips_trials;
             if let Some(requests_max) = requests_max {
                 it.requests_max = requests_max;
                 (it.request_bytes_max, it.command_bytes_max) = (TIGHT_BYTES, TIGHT_BYTES);

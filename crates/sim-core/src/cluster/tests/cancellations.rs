@@ -33,12 +33,16 @@ fn a_command_that_has_not_left_is_dropped_and_its_neighbours_are_applied() {
 fn a_copy_that_was_sent_may_still_be_applied() {
     let mut cluster = Cluster::<Tickets>::new(0, 3);
     let leader = cluster.leader().unwrap();
+    // The first commands wait until the voters have read their names.
+    for _ in 0..2 {
+        buy(&mut cluster, (leader + 1) % 3);
+    }
     cluster.inflict(Fault::Pause(leader));
     let id = cluster.submit_once((leader + 1) % 3, Buy);
     cluster.run_for(ms(50));
     cluster.cancel(id);
-    assert_eq!(cluster.settle().sold, 1);
-    assert_eq!(*cluster.outcome(id), Outcome::Applied(1));
+    assert_eq!(cluster.settle().sold, 3);
+    assert_eq!(*cluster.outcome(id), Outcome::Applied(3));
 }
 
 #[test]

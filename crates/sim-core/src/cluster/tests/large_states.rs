@@ -12,8 +12,6 @@ enum Command {
     Keep(String),
     /// A large command that leaves the state small.
     Discard(String),
-    /// A small command that makes the state large.
-    Fill(usize),
 }
 
 impl StateMachine for Archive {
@@ -24,7 +22,6 @@ impl StateMachine for Archive {
         match command {
             Command::Keep(text) => self.0.push(text),
             Command::Discard(_) => {}
-            Command::Fill(bytes) => self.0.push("x".repeat(bytes)),
         }
     }
 }
@@ -66,27 +63,6 @@ fn load(cluster: &mut Cluster<Archive>, command: fn(String) -> Command) {
     for _ in 0..4 {
         cluster.submit(leader, command("x".repeat(800_000)));
     }
-}
-
-/// An idle cluster, also in a new term and after a restart.
-fn stay_idle(seed: u64, digest_ms: u64) {
-    let mut cluster = builder(seed, 3).digest_time(ms(digest_ms)).build();
-    load(&mut cluster, Command::Keep);
-    for faults in [
-        vec![],
-        vec![Fault::Crash(cluster.leader().unwrap())],
-        vec![Fault::Heal],
-    ] {
-        faults.into_iter().for_each(|it| cluster.inflict(it));
-        cluster.run_for(ms(8_000));
-    }
-    cluster.settle();
-    cluster.run_for(ms(8_000));
-    let pauses = events(&cluster, "hash its state");
-    assert!(pauses.is_empty(), "a comparison took long: {pauses:?}");
-    forget_events(&mut cluster);
-    cluster.run_for(ms(20_000));
-    assert_eq!(events(&cluster, "leading"), [""; 0]);
 }
 
 /// Runs until some moment of a snapshot that the leader takes for a voter, without which the others
@@ -147,14 +123,9 @@ proptest! {
 proptest! {
     #![proptest_config(Config::with_cases(Config::default().cases.div_ceil(32)))]
 
-    #[test]
-    fn a_state_that_may_be_large_is_not_compared(seed: u64, digest_ms in 0..3_000_u64) {
-        stay_idle(seed, digest_ms);
-    }
-
     /// The commands are small, so nothing warns of the first digest.
     #[test]
-    fn a_slow_digest_is_taken_once(seed: u64, digest_ms in 0..3_000_u64) {
+    fn a_slow_digest_is_not_soon_repeated(seed: u64, digest_ms in 0..3_000_u64) {
         let mut cluster = builder::<Tickets>(seed, 3).digest_time(ms(digest_ms)).build();
         for _ in 0..40 {
             cluster.submit(0, Buy);
@@ -166,45 +137,20 @@ proptest! {
     }
 }
 
-#[cfg(mutants)]
 #[test]
-fn the_search_kills_the_mutants_of_large_states() {
-    let kill = |mutant, symptom, search: fn()| {
-        zk_types::activate_mutant(mutant);
-        let report = failure(search);
-        zk_types::activate_mutant("");
-        assert!(report.contains(symptom), "{mutant}: {report}");
-        println!("{mutant}: killed");
-    };
-    kill("large-state-is-compared", "a comparison took long", || {
-        proptest!(fixed_search(16), |(seed: u64, time in 0..3_000_u64)| stay_idle(seed, time));
-    });
-}
-
-#[test]
-fn a_state_that_small_commands_have_made_large_is_compared_once() {
-    let mut cluster = builder::<Archive>(0, 3).digest_time(ms(400)).build();
-    cluster.submit(0, Command::Fill(4_000_000));
-    cluster.run_for(ms(3_000));
-    cluster.inflict(Fault::Crash(cluster.leader().unwrap()));
-    cluster
-        .hosts
-        .iter_mut()
-        .for_each(|it| it.pause = pauses::Pause::new([0, SECOND, 0]));
-    cluster.run_for(ms(60_000));
-    assert_eq!(events(&cluster, "paused"), [""; 0]);
-}
-
-#[test]
-fn a_small_state_is_compared_again_once_a_snapshot_has_shown_its_size() {
-    let mut cluster = builder(0, 3).digest_time(ms(600)).build();
-    load(&mut cluster, Command::Discard);
-    cluster.run_for(ms(5_000));
-    assert_eq!(events(&cluster, "hash its state"), [""; 0]);
-    let leader = cluster.leader().unwrap();
-    cluster.step(leader, Input::Snapshot).unwrap();
-    cluster.run_for(ms(5_000));
-    assert_eq!(events(&cluster, "hash its state").len(), 2);
+fn a_large_state_is_compared_until_two_digests_take_half_of_the_peer_timeout() {
+    for (digest_ms, comparisons, stops) in [(900, 3, 0), (1_100, 2, 3)] {
+        let mut cluster = builder::<Archive>(0, 3).digest_time(ms(digest_ms)).build();
+        load(&mut cluster, Command::Keep);
+        forget_events(&mut cluster);
+        for _ in 0..5 {
+            cluster.submit(0, Command::Discard(String::new()));
+            cluster.run_for(ms(100_000));
+        }
+        assert_eq!(events(&cluster, "to hash its state").len(), 3 * comparisons);
+        assert_eq!(events(&cluster, "stopped comparing").len(), stops);
+        assert_eq!(events(&cluster, "leading"), [""; 0]);
+    }
 }
 
 #[test]

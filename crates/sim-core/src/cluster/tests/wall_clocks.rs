@@ -69,7 +69,7 @@ fn an_idle_time_and_an_advance_add_up_across_an_election() {
 }
 
 #[test]
-fn only_the_leaders_clock_counts_and_time_never_goes_back() {
+fn a_followers_clock_alone_does_not_count_and_time_never_goes_back() {
     let mut cluster = Cluster::<Tickets>::new(0, 3);
     let leader = cluster.leader().unwrap();
     let start = context(&mut cluster);
@@ -84,10 +84,14 @@ fn only_the_leaders_clock_counts_and_time_never_goes_back() {
 }
 
 #[test]
-fn time_passes_after_a_clock_that_was_a_year_ahead() {
+fn time_passes_after_two_clocks_that_were_a_year_ahead() {
     let mut cluster = Cluster::<Tickets>::new(1, 3);
     let start = time(&mut cluster);
-    cluster.inflict(Fault::StepClock(cluster.leader().unwrap(), YEAR_MS));
+    let leader = cluster.leader().unwrap();
+    cluster.inflict(Fault::StepClock(leader, YEAR_MS));
+    assert!(time(&mut cluster) < start + ms(15_000));
+    cluster.inflict(Fault::StepClock((leader + 1) % 3, YEAR_MS));
+    cluster.run_for(ms(100));
     assert!(time(&mut cluster) > start + ms(YEAR_MS.unsigned_abs()));
     cluster.inflict(Fault::Heal);
     for _ in 0..2 {
