@@ -6,6 +6,7 @@ mod guards;
 mod mirrors;
 mod outcomes;
 mod queues;
+mod shortcuts;
 mod writes;
 
 /// The manual's examples of properties. They check the real client as well as the servers.
@@ -99,6 +100,7 @@ pub fn play(settings: u64, seed: u64, may_shrink: &mut dyn FnMut() -> bool) -> P
         guards,
         Work::Queues,
         Work::Writes,
+        Work::Writes,
         Work::Mirrors,
         Work::Barriers,
         Work::Acls,
@@ -134,9 +136,17 @@ fn draw_steps(rng: &mut Rng) -> Vec<Step> {
             Step::Pause,
         ]);
         let moment = rng.pick(&[Step::AwaitWrite, Step::AwaitCommit, Step::AwaitReply]);
-        match rng.percent(50) {
-            true => steps.extend(draw(&incidents(1), rng)),
-            false => steps.extend([moment, fault(group), wait, Step::Recover]),
+        match rng.below(10) {
+            0..4 => steps.extend(draw(&incidents(1), rng)),
+            4..8 => steps.extend([moment, fault(group), wait, Step::Recover]),
+            // The session ends before its client learns what became of a write.
+            _ => steps.extend([
+                Step::AwaitCommit,
+                Step::LoseReply(group),
+                Step::Isolate(group),
+                Step::Wait(12_000),
+                Step::Recover,
+            ]),
         }
     }
     steps
@@ -144,6 +154,9 @@ fn draw_steps(rng: &mut Rng) -> Vec<Step> {
 
 fn run(seed: u64, work: Work, steps: &[Step]) {
     let mut workload = Workload::new(seed, Seen::default());
+    if seed.is_multiple_of(4) {
+        shortcuts::check(&mut workload);
+    }
     match work {
         Work::Guards(kind) => guards::run(&mut workload, kind, steps),
         Work::Queues => queues::run(&mut workload, steps),

@@ -46,6 +46,19 @@ impl<M: Checkable> Cluster<M> {
         }
     }
 
+    /// Call this when a node has started. It may not know that its commands are committed, and must not
+    /// pass that off as an empty state.
+    pub(super) fn check_recovered_state(&self, node: usize) -> Check {
+        let (running, first) = (self.hosts[node].get(), self.oracle.history.first());
+        let is_wrong = running.zip(first).is_some_and(|(running, first)| {
+            running.summary().last >= first.context.zxid
+                && matches!(running.stale_position(), Some((0, _)))
+        });
+        (!is_wrong).ok_or_else(|| {
+            format!("stale read: node {node} has commands in its log, and shows an empty state")
+        })
+    }
+
     /// Notes that a node has applied again all that it had lost, if it has.
     pub(super) fn note_applied(&mut self, node: usize) {
         let host = &mut self.hosts[node];

@@ -17,8 +17,8 @@ pub(super) fn run(workload: &mut Workload<Seen>, steps: &[Step]) {
     let additions = Rc::new(Cell::new(0));
     let count = Rc::clone(&additions);
     add_clients(workload, 4, async move |client, seen| match random(5) {
-        0 => commit(client, seen).await,
-        1 => update(client, seen).await,
+        0 | 1 => commit(client, seen).await,
+        2 => update(client, seen).await,
         _ => add(client, seen, count.replace(count.get() + 1)).await,
     });
     workload.run(steps);

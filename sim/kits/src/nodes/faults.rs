@@ -52,6 +52,10 @@ enum Step {
     },
     ShutDown(usize),
     AvoidLeading(usize, bool),
+    /// A node is cut off with commands under way, until it needs a snapshot.
+    Lag(usize),
+    /// A node restarts without a leader, as soon as it has applied a command.
+    RestartAfterCommand(usize),
 }
 
 pub(super) fn play(setup: &mut Rng, rng: &mut Rng, may_shrink: &mut dyn FnMut() -> bool) -> Played {
@@ -129,6 +133,9 @@ fn draw_steps(nodes: usize, rng: &mut Rng) -> Vec<Step> {
         ]);
         steps.extend([Step::WaitMicros(3 * SECOND), Step::Inflict(Fault::Heal)]);
     }
+    if rng.percent(15) {
+        steps.push(Step::RestartAfterCommand(rng.index(nodes)));
+    }
     for fault in faults {
         steps.extend([Step::Burst(rng.below(1 << 32)), Step::Inflict(fault)]);
         for _ in 0..2 {
@@ -147,6 +154,7 @@ fn draw_steps(nodes: usize, rng: &mut Rng) -> Vec<Step> {
                 12..14 => Some(Step::Remove { at, member }),
                 14..16 => Some(Step::ShutDown(at)),
                 16..20 => Some(Step::Inflict(Fault::Heal)),
+                22..25 => Some(Step::Lag(at)),
                 20..22 => Some(Step::AvoidLeading(at, rng.percent(70))),
                 _ => None,
             });
@@ -229,6 +237,33 @@ fn take(
         Step::ShiftClockMs(node, millis) => cluster.step_clock(node, millis),
         Step::Add { at, member } => _ = cluster.add_member(at, member),
         Step::Remove { at, member } => _ = cluster.remove_member(at, member),
+        Step::Lag(node) => {
+            // The first command's trial lets the later ones leave.
+            cluster.submit_once(node, Command::direct(0));
+            cluster.run_for(ms(100));
+            cluster.submit_once(node, Command::direct(0));
+            cluster.run_for(ms(1));
+            cluster.inflict(Fault::Isolate(node));
+            for sender in [node, node, (node + 1) % nodes, (node + 1) % nodes] {
+                cluster.submit_once(
+                    sender,
+                    Command::direct(if sender == node { 0 } else { 300 }),
+                );
+            }
+            cluster.run_for(ms(1_000));
+            cluster.inflict(Fault::Heal);
+        }
+        Step::RestartAfterCommand(node) => {
+            let id = cluster.submit_once(node, Command::direct(0));
+            for _ in 0..100 {
+                if *cluster.outcome(id) == Outcome::Pending {
+                    cluster.run_for(ms(2));
+                }
+            }
+            [Fault::Crash, Fault::Restart]
+                .into_iter()
+                .for_each(|fault| cluster.inflict(fault(node)));
+        }
         Step::ShutDown(node) => cluster.shut_down(node),
         Step::AvoidLeading(node, avoids) => cluster.avoid_leading(node, avoids),
     }
