@@ -3,8 +3,9 @@
 use super::Seen;
 use super::consistency::jobs::{SESSION_TIMEOUT, start};
 use crate::verdict::require;
+use futures::StreamExt;
 use futures::future::{join, join_all};
-use futures::{FutureExt, StreamExt};
+use std::time::Duration;
 use vivarium_client::runtime::timeout;
 use vivarium_client::{Acl, Client, CreateMode, Error};
 use vivarium_sim::Workload;
@@ -27,7 +28,7 @@ async fn create(client: &Client, path: &str) -> Result<(), Error> {
 
 /// A request that waits for a connection is never sent once it is dropped, wherever it is in the queue.
 async fn drop_before_connecting(client: &Client) -> Result<(), Error> {
-    let dropped = async { create(client, "/other/dropped").now_or_never() };
+    let dropped = timeout(Duration::from_micros(5), create(client, "/other/dropped"));
     let (first, early) = join(client.sync("/"), dropped).await;
     first?;
     let found = client.exists("/other/dropped").await?;
