@@ -21,6 +21,8 @@ const SHARE_MIN: u64 = 20;
 /// `focus` divides its time between about thirty mechanisms, and each needs a minimum for the same
 /// reason.
 const FOCUS_SHARE_MIN: u64 = 300;
+/// `nodes` and `client` keep a fifth together: their libraries have few mutants for their size.
+const KIT_SHARE_MIN: u64 = 100;
 /// A mutant that is detected within this many milliseconds is easy under any weights, so it is not
 /// counted.
 const EASY_MS: f64 = 40.0;
@@ -122,9 +124,11 @@ fn shuffled_mutants(table: &Table, seed: u64) -> Vec<&str> {
 
 fn share(profile: Profile, killers: &[Profile]) -> u64 {
     let kills = killers.iter().filter(|killer| **killer == profile).count();
-    let minimum = |profile| {
+    let minimum = |profile: Profile| {
         if profile == Profile::Focus {
             FOCUS_SHARE_MIN
+        } else if profile.uses_a_kit() {
+            KIT_SHARE_MIN
         } else {
             SHARE_MIN
         }
@@ -142,7 +146,11 @@ mod tests {
         let killers = [Profile::Lite, Profile::Lite, Profile::Swarm];
         let extra = |profile| share(profile, &killers) - SHARE_MIN;
         assert_eq!(extra(Profile::Quiet), 0);
-        assert!(extra(Profile::Swarm) > 150);
+        assert_eq!(extra(Profile::Swarm), 93);
+        assert_eq!(
+            share(Profile::Nodes, &killers) + share(Profile::Client, &killers),
+            200
+        );
         assert_eq!(extra(Profile::Lite) / 2, extra(Profile::Swarm));
     }
 }
