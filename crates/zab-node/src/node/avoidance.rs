@@ -8,7 +8,7 @@ use super::messages::Message;
 use super::{Node, StateMachine, Work};
 use zab_core::Role;
 use zab_core::io::Input as ZabInput;
-use zk_types::{Instant, mutant};
+use zk_types::{Instant, ServerId, mutant};
 
 /// A node that is elected again and again leads for up to 2⁷ ticks at a time.
 const DOUBLINGS_MAX: u32 = 7;
@@ -89,10 +89,20 @@ impl<M: StateMachine> Node<M> {
             self.tell_protocol(true);
         } else if self.is_contradicted() && !voters.is_empty() {
             for voter in voters {
-                self.tell_learner(voter.server, &Message::Contradicted);
+                self.term.drained.remove(&voter.server);
+                self.tell_successor(voter.server, &Message::Contradicted);
             }
-            self.tell_protocol(true);
         }
+    }
+
+    /// Sends a message that lets a voter lead, and stays for a tick. Otherwise:
+    ///
+    /// 1. This leader steps down at once, and the election overtakes the message.
+    /// 2. The voter still avoids leading, so this node is elected again, and does the same.
+    pub(super) fn tell_successor(&mut self, voter: ServerId, message: &Message) {
+        self.tell_learner(voter, message);
+        let (earliest, avoidance) = (self.now + self.settings.tick(), &mut self.avoidance);
+        avoidance.steps_down_at = avoidance.steps_down_at.max(earliest);
     }
 
     fn tell_protocol(&mut self, avoids: bool) {
