@@ -133,20 +133,24 @@ fn run(setup: &Setup, steps: &[Step]) {
             let skew = cluster.peek(node).expect("it runs").skew.get();
             (node, Standing { skew, answers })
         }));
-        check(setup.voters, cluster.leader(), &standings, &now);
-        let could_lead = now
-            .range(..setup.voters)
-            .any(|(node, it)| it.answers && !drained.contains(node));
-        let is_left =
-            |it: &Cluster| !could_lead || it.leader().is_some_and(|it| !drained.contains(&it));
-        // The other voter may miss an election, and each such term lasts longer.
+        let serving = Vec::from_iter(
+            now.range(..setup.voters)
+                .filter(|it| it.1.answers)
+                .map(|it| *it.0),
+        );
+        let willing = Vec::from_iter(serving.iter().copied().filter(|it| !drained.contains(it)));
+        let leads = |nodes: &[usize], it: &Cluster| {
+            nodes.is_empty() || it.leader().is_some_and(|it| nodes.contains(&it))
+        };
+        // After a partition, a voter's links can stay slow for so long that it misses elections.
         for _ in 0..60 {
-            if is_left(&cluster) {
+            if leads(&serving, &cluster) && leads(&willing, &cluster) {
                 break;
             }
             cluster.run_for(ms(1_000));
         }
-        let (leader, is_left) = (cluster.leader(), is_left(&cluster));
+        let (leader, is_left) = (cluster.leader(), leads(&willing, &cluster));
+        check(setup.voters, leader, &standings, &now);
         require!(
             DrainedNode,
             is_left,

@@ -79,9 +79,11 @@ fn check_expiry(cluster: &mut Cluster<Once<Service>>) {
         once::Command::Direct(Command::new(0, Action::Acquire { owner: 2 })),
     );
     cluster.run_for(ms(5_000));
-    let [granted, last] = cluster
-        .committed()
-        .last_chunk()
+    // A stuck timer may have fired once more, just behind the grant.
+    let mut latest = cluster.committed().iter().rev();
+    let (last, granted) = latest
+        .next()
+        .zip(latest.find(|it| !is_expiry(it)))
         .expect("there are commands");
     let (granted, ended) = (granted.context, last.context);
     let is_on_time = ended.zxid.epoch() != granted.zxid.epoch()
@@ -99,9 +101,12 @@ fn is_expiry(entry: &Entry<Once<Service>>) -> bool {
 }
 
 fn check_repeats(committed: &[Entry<Once<Service>>]) {
-    for [first, second] in committed.array_windows() {
+    // The timer that follows a grant may be for the lease before, if that grant was not yet applied.
+    for [before, first, second] in committed.array_windows() {
         let (earlier, later) = (first.context, second.context);
-        if is_expiry(first) && is_expiry(second) && earlier.zxid.epoch() == later.zxid.epoch() {
+        if [before, first, second].into_iter().all(is_expiry)
+            && earlier.zxid.epoch() == later.zxid.epoch()
+        {
             let has_waited = later.elapsed + ms(1) >= earlier.elapsed + TICK;
             require!(
                 NodeTimer,
