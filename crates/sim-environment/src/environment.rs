@@ -20,7 +20,7 @@ use crate::noise::{Noise, NoiseRules};
 use crate::queue::{Named, Queue};
 use crate::rng::Rng;
 use std::collections::{BTreeSet, VecDeque};
-use wal::TaskId;
+use wal::{FreeSpace, TaskId};
 use zk_types::{Instant, WallTime};
 
 /// An input of a process.
@@ -47,6 +47,8 @@ pub enum Event {
         /// What the disk returned.
         bytes: Vec<u8>,
     },
+    /// A write waits for space, and will be tried again.
+    DiskFull(FreeSpace),
     /// The deadline of [`Environment::set_timer`] has passed.
     Timeout,
     /// No more inputs are waiting.

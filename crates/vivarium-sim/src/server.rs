@@ -65,6 +65,7 @@ impl Server {
             },
             Event::Closed(SocketId::Client(id)) => Input::ClientClosed { conn: ConnId(id) },
             Event::DiskDone { id, bytes } => Input::DiskDone { id, bytes },
+            Event::DiskFull(free) => Input::DiskFull(free),
             Event::Timeout => Input::Timeout,
             Event::BatchEnd => return self.end_batch(environment),
             Event::Connected(SocketId::Client(_)) | Event::Sent(SocketId::Peer(_), _) => return,

@@ -155,6 +155,7 @@ impl Clients {
             | Event::Stop
             | Event::Accepted(_)
             | Event::Sent(..)
+            | Event::DiskFull(_)
             | Event::DiskDone { .. }
             | Event::Timeout
             | Event::BatchEnd => {}

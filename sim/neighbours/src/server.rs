@@ -210,6 +210,7 @@ impl Server {
             },
             Event::Closed(SocketId::Client(id)) => Input::ClientClosed { conn: ConnId(id) },
             Event::DiskDone { id, bytes } => Input::DiskDone { id, bytes },
+            Event::DiskFull(free) => Input::DiskFull(free),
             Event::Timeout => Input::Timeout,
             Event::BatchEnd => {
                 self.step(Input::BatchEnd, machines);

@@ -2,7 +2,7 @@
 
 use super::report::Shown;
 use super::{Checkable, Cluster};
-use sim_environment::{Fault, SimDisk};
+use sim_environment::{Fault, IoFault, SimDisk};
 use zab_node::Input;
 
 impl<M: Checkable> Cluster<M> {
@@ -36,6 +36,16 @@ impl<M: Checkable> Cluster<M> {
             self.require(check);
             self.environment.wake(node);
         }
+    }
+
+    /// Lets no file of a node grow until [`Fault::Heal`].
+    #[doc(hidden)]
+    pub fn fill_disk(&mut self, node: usize) {
+        self.check_node(node);
+        self.record_as(Shown::Always, format!("** the disk of node {node} is full"));
+        self.environment
+            .disk(node)
+            .set_io_fault(Some(IoFault::Full));
     }
 
     /// Kills a node, and takes its disk away until [`Cluster::mount`]. After [`Fault::Restart`], it

@@ -1,7 +1,7 @@
 //! A process's disk tasks. Each queue runs its tasks in order, and the queues run concurrently.
 
 use super::{Environment, Event, Machine, Step, Waiting};
-use crate::disk::{SimDisk, is_sync};
+use crate::disk::{DiskError, SimDisk, is_sync};
 use std::collections::VecDeque;
 use wal::{Directory, DiskOp, DiskTask, Lane};
 
@@ -19,7 +19,7 @@ struct Running {
     task: DiskTask,
     /// The last write that a sync covers.
     last_write: u64,
-    has_failed: bool,
+    failure: Option<DiskError>,
     /// Whether it would have completed if the disk were not stalled.
     is_overdue: bool,
 }
@@ -27,13 +27,13 @@ struct Running {
 impl DiskQueues {
     pub(super) fn has_failed(&self) -> bool {
         let mut running = self.0.iter().filter_map(|queue| queue.running.as_ref());
-        running.any(|running| running.has_failed)
+        running.any(|running| running.failure.is_some_and(|it| it != DiskError::Full))
     }
 
     /// The operations that a crash interrupts.
     pub(super) fn interrupted(self) -> Vec<DiskOp> {
         let running = self.0.into_iter().filter_map(|queue| queue.running);
-        let working = running.filter(|running| !running.has_failed);
+        let working = running.filter(|running| running.failure.is_none());
         working.map(|running| running.task.op).collect()
     }
 }
@@ -45,6 +45,7 @@ impl Environment {
     }
 
     /// Queues a task. [`Event::DiskDone`] follows if it has an id, and [`Event::Stop`] if it fails.
+    /// On a full disk it waits, and causes [`Event::DiskFull`].
     pub fn submit_disk(&mut self, machine: usize, task: DiskTask) {
         let queue = match task.lane {
             Lane::Log => 0,
@@ -70,13 +71,16 @@ impl Environment {
         let Some(task) = queue.waiting.pop_front_if(|_| queue.running.is_none()) else {
             return;
         };
-        let typical = if is_sync(&task.op) {
+        let failure = disk.begin_task(&task).err();
+        let typical = if failure == Some(DiskError::Full) {
+            RETRY_DELAY
+        } else if is_sync(&task.op) {
             self.sync_latency
         } else {
             CACHED_LATENCY
         };
         queue.running = Some(Running {
-            has_failed: disk.begin_task(&task).is_err(),
+            failure,
             last_write: disk.last_write(),
             is_overdue: false,
             task,
@@ -101,13 +105,26 @@ impl Environment {
         if running.is_overdue {
             return;
         }
-        if running.has_failed {
-            return self.crash(machine);
+        match running.failure {
+            Some(DiskError::Full) => return self.retry_disk_task(machine, index),
+            Some(_) => return self.crash(machine),
+            None => {}
         }
         let bytes = disk.finish_task(&running.task, running.last_write);
         if let Some(id) = slot.take().and_then(|running| running.task.id) {
             self.deliver(machine, Waiting::Event(Event::DiskDone { id, bytes }));
         }
+        self.begin_disk_task(machine, index);
+    }
+
+    fn retry_disk_task(&mut self, machine: usize, index: usize) {
+        let queue = &mut self.process(machine).expect("it runs").disk_queues.0[index];
+        let task = queue.running.take().expect("a task has failed").task;
+        let (directory, is_log) = (task.op.directory(), task.lane == Lane::Log);
+        queue.waiting.push_front(task);
+        let mut free = self.disk(machine).free_space_while_full(directory);
+        free.log_waits = is_log;
+        self.deliver(machine, Waiting::Event(Event::DiskFull(free)));
         self.begin_disk_task(machine, index);
     }
 
@@ -128,3 +145,6 @@ impl Environment {
 
 /// The typical duration of an operation that only touches the page cache, in microseconds.
 const CACHED_LATENCY: u64 = 50;
+
+/// The typical pause before a write on a full disk is tried again, in microseconds.
+const RETRY_DELAY: u64 = 100_000;

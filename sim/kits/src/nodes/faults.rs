@@ -51,6 +51,7 @@ enum Step {
         member: usize,
     },
     ShutDown(usize),
+    FillDisk(usize),
     AvoidLeading(usize, bool),
     /// A node is cut off with commands under way, until it needs a snapshot.
     Lag(usize),
@@ -154,8 +155,9 @@ fn draw_steps(nodes: usize, rng: &mut Rng) -> Vec<Step> {
                 12..14 => Some(Step::Remove { at, member }),
                 14..16 => Some(Step::ShutDown(at)),
                 16..20 => Some(Step::Inflict(Fault::Heal)),
-                22..25 => Some(Step::Lag(at)),
                 20..22 => Some(Step::AvoidLeading(at, rng.percent(70))),
+                22..25 => Some(Step::Lag(at)),
+                25..27 => Some(Step::FillDisk(at)),
                 _ => None,
             });
             steps.push(Step::WaitMicros(rng.log_uniform(10_000, 2 * SECOND)));
@@ -264,6 +266,7 @@ fn take(
                 .into_iter()
                 .for_each(|fault| cluster.inflict(fault(node)));
         }
+        Step::FillDisk(node) => cluster.fill_disk(node),
         Step::ShutDown(node) => cluster.shut_down(node),
         Step::AvoidLeading(node, avoids) => cluster.avoid_leading(node, avoids),
     }
