@@ -39,6 +39,7 @@ pub(super) fn all(options: &Options) -> Vec<Case> {
     all.extend(failures());
     all.extend(distant_servers());
     all.extend(libraries());
+    all.extend(real_nodes());
     all.extend(logs());
     all.extend(clients());
     all.extend(instruction_counts(options));
@@ -399,7 +400,31 @@ fn libraries() -> Vec<Case> {
             &[Better(RaftRs, PerCpuSecond, 0.4)],
         )
     });
-    core.into_iter().chain(node.into_iter().flatten()).collect()
+    let follower = rows(
+        "zab-node in memory, strings at a follower",
+        &[(Vivarium, "zab-node-follower-strings")],
+        &[],
+    );
+    let all = [core].into_iter().chain(node).chain([follower]);
+    all.flatten().collect()
+}
+
+/// Three processes of `zab-tokio`.
+fn real_nodes() -> [Case; 4] {
+    [
+        ("leader", 1),
+        ("leader", 64),
+        ("follower", 1),
+        ("follower", 64),
+    ]
+    .map(|(role, in_flight)| {
+        let name = format!("zab-tokio, three processes, {in_flight} in flight at a {role}");
+        Case::custom(name, &[Vivarium], move |_, _| {
+            super::cases::state::commands(role, in_flight)
+        })
+        .group(Group::Library)
+        .headline(&[Throughput, CpuTime])
+    })
 }
 
 /// `wal-fs` beside okaywal.
@@ -442,7 +467,7 @@ fn clients() -> [Case; 2] {
     })
 }
 
-fn instruction_counts(options: &Options) -> [Case; 7] {
+fn instruction_counts(options: &Options) -> [Case; 9] {
     let mode = if options.save_instructions {
         Mode::Save
     } else {
@@ -456,6 +481,8 @@ fn instruction_counts(options: &Options) -> [Case; 7] {
         HotPath::Library("zab-node-once-strings", 1),
         HotPath::Library("zab-node-once-strings", 64),
         HotPath::Library("zab-node-once-vectors", 64),
+        HotPath::Library("zab-node-follower-strings", 64),
+        HotPath::Simulator,
     ]
     .map(|path| {
         Case::custom(format!("instructions: {path}"), &[Vivarium], move |_, _| {

@@ -10,10 +10,12 @@ use std::env::consts::ARCH;
 use std::path::{PathBuf, absolute};
 use std::{env, fmt, fs};
 use tempfile::NamedTempFile;
+use xtask::{Search, build_simulator};
 
 /// The saved counts, by CPU architecture and hot path.
 const SAVED: &str = "xtask/workbench/instructions.json";
 const COMMANDS: &str = "100000";
+const RUNS: &str = "30";
 
 #[derive(Clone, Copy)]
 pub(in crate::bench) enum HotPath {
@@ -23,6 +25,8 @@ pub(in crate::bench) enum HotPath {
     ServerReads,
     /// A system of `protocol-bench`, with this many commands in flight.
     Library(&'static str, u32),
+    /// The first runs of `fleet`, in the build of the tests.
+    Simulator,
 }
 
 /// What to do with a count.
@@ -37,6 +41,7 @@ impl fmt::Display for HotPath {
         match *self {
             HotPath::ServerWrites => f.write_str("the server's write path"),
             HotPath::ServerReads => f.write_str("the server's read path"),
+            HotPath::Simulator => write!(f, "the simulator's first {RUNS} runs"),
             HotPath::Library(system, in_flight) => {
                 write!(f, "{system}, {} in flight", grouped(in_flight))
             }
@@ -80,6 +85,9 @@ fn count(path: HotPath) -> Result<u64> {
     match path {
         HotPath::ServerWrites => valgrind.arg(write_path()?),
         HotPath::ServerReads => valgrind.arg(write_path()?).arg("reads"),
+        HotPath::Simulator => valgrind
+            .arg(build_simulator(Search::Short)?)
+            .args(["fleet", "--from", "0", "--jobs", "1", "--runs", RUNS]),
         HotPath::Library(system, in_flight) => {
             valgrind
                 .arg(protocol::binary()?)
