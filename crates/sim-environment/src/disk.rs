@@ -114,14 +114,14 @@ impl SimDisk {
     pub fn durable_files(&self) -> impl Iterator<Item = (&File, &[u8])> {
         self.durable
             .iter()
-            .map(|(file, inode)| (file, &*self.inodes[inode].durable))
+            .map(|(file, inode)| (file, self.inodes[inode].durable.as_slice()))
     }
 
     /// The durable bytes of one file.
     pub fn durable_file(&self, file: &File) -> Option<&[u8]> {
         self.durable
             .get(file)
-            .map(|inode| &*self.inodes[inode].durable)
+            .map(|inode| self.inodes[inode].durable.as_slice())
     }
 
     /// The durable file of that name.
@@ -329,7 +329,7 @@ impl SimDisk {
     }
 
     fn allocate(&mut self, file: &File, length: usize) {
-        let number = self.add(Inode::durable(vec![0; length]));
+        let number = self.add(Inode::zeros(length));
         self.cached.insert(file.clone(), number);
         self.names_pending
             .push(NameChange::Bind(file.clone(), number));

@@ -35,3 +35,8 @@ pub use self::host::notices::notice_text;
 pub use self::playback::replies::reply_text;
 pub use self::workload::raw::message::Message;
 pub use self::world::sampling::running_state;
+
+/// Runs allocate many small blocks, which take the system's allocator a sixth of their time. It is
+/// declared here because this crate is optimised, and the programs that use it are not.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -150,7 +150,13 @@ impl Reader {
             }
             unparsed = &unparsed[length + 8..];
         }
-        self.bytes = unparsed.to_vec();
+        let left = unparsed.len();
+        if buffered.is_empty() {
+            buffered.extend_from_slice(&bytes[bytes.len() - left..]);
+        } else {
+            buffered.drain(..buffered.len() - left);
+        }
+        self.bytes = buffered;
         Ok(messages)
     }
 }

@@ -48,8 +48,7 @@ pub struct Observation<'s> {
     pub newest_snapshot: Option<SnapshotId>,
     /// Whether the server delays applying committed records because its log is short of disk space.
     pub delivery_waits_for_space: bool,
-    /// Whether any timer is set.
-    pub has_deadline: bool,
+    pub leads_without_timer: bool,
     /// Whether `tree` and `state` have only a part of the record `applied`.
     pub is_applying: bool,
     /// Whether `tree` was dropped to make room for a snapshot. `state` still describes it.

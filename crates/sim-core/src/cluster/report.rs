@@ -188,6 +188,7 @@ impl<M: Checkable> Cluster<M> {
 
     pub(super) fn record_as(&mut self, shown: Shown, mut event: String) {
         if !self.timeline.shows_all
+            && event.len() > EVENT_CHARS_MAX
             && let Some((end, _)) = event.char_indices().nth(EVENT_CHARS_MAX)
         {
             self.timeline.has_cut_an_event = true;

@@ -8,7 +8,7 @@ use wal::File;
 impl SimDisk {
     /// The files as a process sees them.
     pub fn files(&self) -> BTreeMap<File, Vec<u8>> {
-        let contents = |inode| self.inodes[inode].cached.clone();
+        let contents = |inode| self.inodes[inode].cached.to_vec();
         let files = self.cached.iter();
         files
             .map(|(file, inode)| (file.clone(), contents(inode)))

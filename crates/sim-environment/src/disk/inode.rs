@@ -3,13 +3,34 @@
 use super::counters::Counters;
 use super::{SECTOR, Survival, TEAR, put};
 use crate::rng::Rng;
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
+
+/// Bytes that are copied only when they change. Checks clone whole disks, and change few files.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Contents(Arc<Vec<u8>>);
+
+impl Deref for Contents {
+    type Target = Vec<u8>;
+
+    fn deref(&self) -> &Vec<u8> {
+        &self.0
+    }
+}
+
+impl DerefMut for Contents {
+    fn deref_mut(&mut self) -> &mut Vec<u8> {
+        Arc::make_mut(&mut self.0)
+    }
+}
 
 /// The contents of one file.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Inode {
-    pub(super) cached: Vec<u8>,
-    pub(super) durable: Vec<u8>,
+    pub(super) cached: Contents,
+    pub(super) durable: Contents,
     pub(super) pending: Vec<PendingWrite>,
     /// Sectors that a failed sync marked clean: the page cache shows them, but later syncs skip
     /// them until they are written again.
@@ -28,9 +49,27 @@ pub(super) struct PendingWrite {
 
 impl Inode {
     pub(super) fn durable(bytes: Vec<u8>) -> Self {
+        let bytes = Contents(Arc::new(bytes));
         Inode {
             cached: bytes.clone(),
             durable: bytes,
+            ..Inode::default()
+        }
+    }
+
+    /// A durable file of zeros. Most large ones are never written, so they share their bytes.
+    pub(super) fn zeros(length: usize) -> Self {
+        thread_local! {
+            static SHARED: RefCell<BTreeMap<usize, Contents>> = RefCell::default();
+        }
+        if !length.is_power_of_two() {
+            return Inode::durable(vec![0; length]);
+        }
+        let new = || Contents(Arc::new(vec![0; length]));
+        let zeros = SHARED.with_borrow_mut(|all| all.entry(length).or_insert_with(new).clone());
+        Inode {
+            cached: zeros.clone(),
+            durable: zeros,
             ..Inode::default()
         }
     }

@@ -93,7 +93,7 @@ impl SimDisk {
         let contents = self
             .durable
             .values()
-            .map(|inode| (*inode, self.inodes[inode].durable.clone()))
+            .map(|inode| (*inode, self.inodes[inode].durable.to_vec()))
             .collect();
         self.lie = Some(Lie {
             kind,
@@ -141,7 +141,7 @@ impl SimDisk {
             }
         }
         for inode in actual.inodes.values_mut() {
-            *inode = Inode::durable(std::mem::take(&mut inode.durable));
+            *inode = Inode::durable(std::mem::take(&mut *inode.durable));
         }
         actual.cached = actual.durable.clone();
         // A backup can be restored after a process has exited with unsynced names.

@@ -13,6 +13,9 @@ use zk_types::Zxid;
 /// two buffers. Pieces are at least as long, so that each read brings new bytes.
 const SHORT_BYTES: usize = 512;
 
+/// The unused part of a segment is mostly zeros, which are skipped in blocks of this size.
+static ZEROS: [u8; 4_096] = [0; _];
+
 pub(super) struct Cursor {
     /// The segment's index in the list of segment files.
     pub(super) segment: usize,
@@ -130,11 +133,19 @@ impl Cursor {
         let next = (self.offset() + 1).next_multiple_of(as_u64(FRAME_ALIGNMENT));
         self.advance(next - self.offset());
         // Eight header bytes are enough to rule out most offsets.
-        let (words, _) = self.ahead().get(8..).unwrap_or(&[]).as_chunks();
-        let skipped = words
-            .iter()
-            .take_while(|word| !Frame::has_valid_kind(**word));
-        self.position += skipped.count() * FRAME_ALIGNMENT;
+        let is_start = |word: &[u8; FRAME_ALIGNMENT]| Frame::has_valid_kind(*word);
+        let mut skipped = 0;
+        for block in self.ahead().get(8..).unwrap_or(&[]).chunks(ZEROS.len()) {
+            let (words, _) = block.as_chunks();
+            if block != ZEROS
+                && let Some(start) = words.iter().position(is_start)
+            {
+                skipped += start;
+                break;
+            }
+            skipped += words.len();
+        }
+        self.position += skipped * FRAME_ALIGNMENT;
         self.offset() < self.end
     }
 }

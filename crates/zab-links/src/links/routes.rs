@@ -46,7 +46,10 @@ impl Entry {
     pub(super) fn all(list: &Membership) -> impl Iterator<Item = Entry> {
         let with_part = move |part| list.iter().map(move |(server, _)| Entry { server, part });
         let entries = with_part(Part::Peer).chain(with_part(Part::Client));
-        entries.filter(|entry| entry.of(list).is_some())
+        entries.filter(|entry| match entry.part {
+            Part::Peer => dialable(list, entry.server).is_some(),
+            Part::Client => list.get(entry.server).is_some_and(|it| it.client.is_some()),
+        })
     }
 
     /// The address in canonical form; `None` if `list` has none that others could use.
