@@ -22,6 +22,7 @@ mod members_file;
 mod readme;
 mod resources;
 mod retry;
+mod sockets;
 mod stale_reads;
 mod status;
 #[cfg(feature = "tls")]
