@@ -51,6 +51,8 @@ pub(super) enum Message {
     Tried(TrialId),
     /// Earlier trials no longer count, because a voter has come.
     Forget,
+    /// The leader's answer to `Hello`. It reads packed commands.
+    Welcome,
 }
 
 impl<M: StateMachine> Node<M> {
@@ -64,6 +66,7 @@ impl<M: StateMachine> Node<M> {
                 | Message::Differs(_)
                 | Message::DiffersFrom(..)
                 | Message::Agrees(_)
+                | Message::Welcome
         );
         match message {
             _ if is_for_follower && self.leader() != Some(from) => {}
@@ -77,7 +80,11 @@ impl<M: StateMachine> Node<M> {
                 self.term.digests.contradicted.insert(from);
                 self.update_avoidance();
             }
-            Message::Hello => self.on_hello(from),
+            Message::Hello => {
+                self.tell_learner(from, &Message::Welcome);
+                self.on_hello(from);
+            }
+            Message::Welcome => self.term.packs_commands = true,
             Message::Clock(wall_ms) => self.on_peer_clock(from, wall_ms),
             Message::AvoidsLeading(true) => _ = self.term.drained.insert(from),
             Message::AvoidsLeading(false) => _ = self.term.drained.remove(&from),

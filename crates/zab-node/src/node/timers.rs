@@ -111,7 +111,7 @@ impl<M: StateMachine> Node<M> {
             Verdict::Refused => {}
             Verdict::Passed => {
                 self.term.timer.logged_in = self.zab.next_zxid().expect("it may log");
-                let mut payload = self.open_own_payload().expect("it may log");
+                let mut payload = self.open_own_payload(1).expect("it may log");
                 payload.push(Entry {
                     sequence: None,
                     encoding: Some(Encoding::Tokens),

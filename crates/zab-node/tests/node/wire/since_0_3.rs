@@ -45,10 +45,23 @@ fn trials() {
     network.start_old(2, |_| ());
     network.run_for(3_000);
     assert_sent(&network, (2, 3), MESSAGE, "07");
+    assert_sent(&network, (3, 2), MESSAGE, "0f");
     assert_sent(&network, (3, 1), MESSAGE, "0e");
     network.ask(1, WIDE).unwrap_err();
     let objection = r#"0c ID 02 2c "invalid value: integer `70000`, expected u16""#;
     assert_sent(&network, (3, 1), MESSAGE, objection);
+}
+
+#[test]
+fn a_follower_packs_its_commands() {
+    let mut network = cluster();
+    network.write(1, [6]);
+    network.submit_once(1, 7);
+    network.submit_once(1, 8);
+    network.run_for(0);
+    let packed = "00  05 29  d9 d9 f7 ff 7a 62 05 00 00  01 SENDER 01 00 01 02 02 08 07  01 SENDER 02 01 01 02 02 08 08";
+    super::assert_sent(&network, 1, 3, packed);
+    assert_eq!(network.state(2), [6, 7, 8]);
 }
 
 #[test]
