@@ -20,10 +20,13 @@ proptest! {
 
 #[test]
 fn the_manual_shows_this_invariant() {
-    let (_, shown) = include_str!("../../../docs/properties.md")
-        .split_once("fn versions_are_unique")
-        .unwrap();
-    assert!(include_str!("workload.rs").contains(shown.split_once("```").unwrap().0));
+    for page in [
+        include_str!("../../../README.md"),
+        include_str!("../../../docs/properties.md"),
+    ] {
+        let (_, shown) = page.split_once("fn versions_are_unique").unwrap();
+        assert!(include_str!("workload.rs").contains(shown.split_once("```").unwrap().0));
+    }
 }
 
 #[test]
