@@ -154,6 +154,20 @@ fn a_large_state_is_compared_until_two_digests_take_half_of_the_peer_timeout() {
 }
 
 #[test]
+fn a_leader_waits_for_followers_that_hash_more_slowly() {
+    let patient = |it: &mut zab_node::Settings| it.peer_timeout = ms(10_000);
+    let builder = builder::<Tickets>(0, 3).settings(patient);
+    let mut cluster = builder.digest_time(ms(4_000)).build();
+    let leader = cluster.leader().unwrap();
+    cluster.hosts[leader].pause = pauses::Pause::new([0, 2 * SECOND, 0]);
+    forget_events(&mut cluster);
+    cluster.submit(leader, Buy);
+    cluster.run_for(ms(15_000));
+    assert_eq!(events(&cluster, "to hash its state").len(), 3);
+    assert_eq!(events(&cluster, "leading"), [""; 0]);
+}
+
+#[test]
 fn a_leader_that_hangs_in_a_snapshot_is_replaced_at_the_peer_timeout_and_sooner_after_it() {
     for (hangs_after, expected) in [(50, 1_900..2_500), (1_000, 700..1_500)] {
         let mut cluster = builder::<Tickets>(0, 3).save_time(ms(100)).build();
