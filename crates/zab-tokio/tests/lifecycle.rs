@@ -1,8 +1,11 @@
 //! Starting and stopping.
 
-use crate::cluster::{Cluster, Command, List, Notices, leader, run, values};
+use crate::cluster::{Cluster, Command, List, Notices, id, leader, run, values};
 use std::assert_matches;
+use std::io;
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::time::Duration;
+use zab_driver::{Background, Sockets};
 use zab_tokio::{Error, Notice, StartError, StopReason, zab_node};
 
 #[test]
@@ -201,14 +204,67 @@ fn a_start_says_what_is_wrong() {
 }
 
 #[test]
-fn a_panic_in_a_link_is_the_reason_for_the_stop() {
-    // Without a timer, tokio panics at the first timeout for a connection.
+fn a_node_needs_no_timer_of_its_runtime() {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_io()
         .build();
     let cluster = Cluster::new(2);
-    let stopped = async { cluster.start(1).await.stopped().await };
-    let reason = runtime.unwrap().block_on(stopped);
-    assert_matches!(reason, StopReason::Panicked(_), "{reason}");
-    assert!(reason.to_string().contains("timers"), "{reason}");
+    runtime.unwrap().block_on(cluster.start_all(|it| it));
+}
+
+#[test]
+fn a_panic_in_a_link_is_the_reason_for_the_stop() {
+    run(async {
+        let cluster = Cluster::new(2);
+        let builder =
+            zab_driver::Builder::<Faulty>::new(id(1), cluster.home.path(), &cluster.members);
+        let reason = builder.start::<List>().await.unwrap().stopped().await;
+        assert_matches!(reason, StopReason::Panicked(_), "{reason}");
+        assert!(reason.to_string().contains("on purpose"), "{reason}");
+    });
+}
+
+/// Sockets that can only listen.
+#[derive(Default)]
+struct Faulty;
+
+impl Sockets for Faulty {
+    type Listener = TcpListener;
+    type Socket = TcpStream;
+    type Reader = ();
+    type Writer = ();
+
+    fn spawn(task: Background<Self>) {
+        tokio::spawn(task.run());
+    }
+
+    async fn sleep(&self, _: Duration) {}
+
+    async fn listen(&self, host: &str, _: u16) -> io::Result<TcpListener> {
+        TcpListener::bind((host, 0))
+    }
+
+    async fn accept(_: &TcpListener) -> io::Result<(TcpStream, SocketAddr)> {
+        panic!("on purpose")
+    }
+
+    async fn connect(&self, _: SocketAddr) -> io::Result<TcpStream> {
+        panic!("on purpose")
+    }
+
+    fn split(_: TcpStream) -> ((), ()) {
+        unreachable!("nothing connects")
+    }
+
+    async fn read((): &mut (), _: Vec<u8>) -> io::Result<Vec<u8>> {
+        unreachable!("nothing connects")
+    }
+
+    async fn write((): &mut (), _: Vec<u8>) -> io::Result<()> {
+        unreachable!("nothing connects")
+    }
+
+    async fn shut_down((): &mut ()) -> io::Result<()> {
+        unreachable!("nothing connects")
+    }
 }
