@@ -181,12 +181,38 @@ fn every_recipe_inherits_the_acl_of_a_closed_subtree_also_above_a_chroot() {
         );
         client.sync("/").await.unwrap();
         let mut acl = vec![acl_of(&client, "/app").await.remove(0); 2];
-        acl[1].perms = Perms::from_letters("cdrw").unwrap();
+        acl[1].perms = Perms::ALL;
         let paths = client.subtree("/app").await.unwrap();
         assert!(paths.len() > 75, "{paths:?}");
         for path in &paths[1..] {
             assert_eq!(acl_of(&client, path).await, acl, "{path}");
         }
+    });
+}
+
+#[test]
+fn a_user_can_use_a_recipe_again_below_a_parent_that_allows_only_creates_and_reads() {
+    begin(async |servers| {
+        let client = ann(&servers).await;
+        create(&client, "/app", &[world("cr")]).await;
+        let counter = Counter::new(&client, "/app/counter");
+        for sum in 1..=2 {
+            assert_eq!(counter.add(1).await.unwrap(), sum);
+        }
+    });
+}
+
+#[test]
+fn a_client_that_may_not_delete_joins_an_existing_group_and_service() {
+    begin(async |servers| {
+        let client = connect(&servers);
+        create(&client, "/app", &[world("cr")]).await;
+        let _member = Group::new(&client, "/app").join("m", b"").await.unwrap();
+        let (discovery, instance) = (
+            Discovery::new(&client, "/"),
+            Instance::new("app", "host", 1),
+        );
+        let _registration = discovery.register(&instance).await.unwrap();
     });
 }
 

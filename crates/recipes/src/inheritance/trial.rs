@@ -44,9 +44,10 @@ struct Candidate {
 impl Trial {
     /// `needs` are the rights that the recipe needs on its directory.
     pub(super) fn new(target: Target, acl: Vec<Acl>, needs: Perms, outbox: &mut Outbox) -> Trial {
-        // The server replaces this entry with the client's authenticated identities.
+        // The server replaces this entry with the client's authenticated identities. Without ADMIN,
+        // the next call would see a masked digest in this ACL, and could not copy it.
         let own = Acl {
-            perms: Perms::CREATE | Perms::READ | Perms::WRITE | Perms::DELETE,
+            perms: Perms::ALL,
             scheme: "auth".into(),
             id: String::new(),
         };

@@ -266,7 +266,7 @@ fn only_the_callers_own_identities_gain_rights() {
         .iter()
         .map(|it| [it.scheme.clone(), it.perms.letters()])
         .collect();
-    assert_eq!(acl, [["world", "cr"], ["auth", "cdrw"]]);
+    assert_eq!(acl, [["world", "cr"], ["auth", "cdrwa"]]);
 }
 
 #[test]

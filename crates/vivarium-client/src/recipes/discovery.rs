@@ -16,7 +16,7 @@ use recipes::retries::SessionLimit;
 use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use std::sync::{Arc, Mutex, MutexGuard};
-use zk_types::{Acl, ErrorCode};
+use zk_types::{Acl, ErrorCode, Perms};
 
 /// The services below a path. Programs that use Curator's `ServiceDiscovery` with the same base
 /// path and its `JsonInstanceSerializer` see the same services. After the session has expired,
@@ -73,7 +73,7 @@ impl Discovery {
         let path = named_child("register", &service, &instance.id)?;
         let data = to_json(&path, instance)?;
         let client = self.client().clone();
-        let mut acl = RecipeAcl::new(&client, &service);
+        let mut acl = RecipeAcl::new(&client, &service).needing(Perms::CREATE | Perms::READ);
         if let Some(given) = &self.given_acl {
             acl.set(given);
         }

@@ -5,7 +5,7 @@ use super::cached_tree::CachedTree;
 use super::kept_node::{KeptNode, Lifetime};
 use super::{failed, named_child};
 use crate::{Client, Error};
-use zk_types::Acl;
+use zk_types::{Acl, Perms};
 
 /// A group of programs. A member belongs to it until the member leaves or its session ends.
 ///
@@ -48,7 +48,7 @@ impl Group {
         Group {
             client: client.clone(),
             path: path.to_owned(),
-            acl: RecipeAcl::new(client, path),
+            acl: RecipeAcl::new(client, path).needing(Perms::CREATE | Perms::READ),
         }
     }
 
