@@ -96,6 +96,14 @@ mod tests {
     }
 
     #[test]
+    fn a_loopback_address_beside_a_line_without_a_host_is_refused_if_it_has_its_own_port() {
+        let file = "dataDir=/d\nclientPortAddress=127.0.0.1\nserver.1=a:1:2;9\n";
+        assert_eq!(build(file).unwrap().0.client_host.unwrap(), LOOPBACK);
+        let error = build(&format!("{file}clientPort=9\n")).unwrap_err();
+        assert!(error.to_string().contains("but 0.0.0.0:9"), "{error}");
+    }
+
+    #[test]
     fn an_empty_address_needs_no_port() {
         let mut settings = Settings::default();
         settings.set("secureClientPortAddress", "", Place::Define);

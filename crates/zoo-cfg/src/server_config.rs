@@ -156,9 +156,12 @@ pub(super) fn client_address(
     let port = port.map(|port| u16::try_from(port).expect("it is at most 65535"));
     let key = "clientPortAddress";
     let from_line = own.and_then(|line| line.client.as_ref());
-    // An empty address contradicts nothing, and neither does a line without a host.
+    // An empty address contradicts nothing. Nor does one that a reconfiguration has left, without
+    // `clientPort`, beside a line without a host.
     let applies = match from_line {
-        Some(line) => !has_empty_host(settings, key) && !is_wildcard_host(&line.host),
+        Some(line) => {
+            !has_empty_host(settings, key) && (port.is_some() || !is_wildcard_host(&line.host))
+        }
         None => !has_empty_host(settings, key) || port.is_some(),
     };
     let host = listen_host(settings, key)
