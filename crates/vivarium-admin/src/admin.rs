@@ -97,7 +97,6 @@ struct Admin {
     restoring: Arc<Mutex<()>>,
     /// Limits the number of large responses in memory, so that slow readers cannot exhaust it.
     large_responses: Arc<Semaphore>,
-    console: console::Writer,
     server: ServerHandle,
     log: Log,
 }
@@ -160,7 +159,6 @@ impl Admin {
             super_certificate: config.super_certificate,
             restoring: Arc::default(),
             large_responses: Arc::new(Semaphore::new(LARGE_RESPONSES_MAX)),
-            console: console::Writer::default(),
             server,
             log,
         }

@@ -19,7 +19,6 @@ use super::json::field;
 use super::{Admin, answer, origin};
 use crate::http::{Body, Method, Request, Response};
 pub(super) use viewer::Viewer;
-pub(super) use writer::Writer;
 
 /// Where the page finds the admin commands under a DNS name, for which a port on loopback refuses
 /// their usual path.

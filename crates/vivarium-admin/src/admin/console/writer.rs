@@ -8,7 +8,6 @@ use crate::admin::Admin;
 use crate::admin::addresses::address;
 use crate::admin::operation::Operation;
 use std::time::Duration;
-use tokio::sync::Mutex;
 use tokio::time::timeout;
 use vivarium_client::{
     Acl, Auth, Client, ClientError, ConnectSettings, Error, MultiError, MultiOp,
@@ -18,10 +17,6 @@ use zk_types::{ErrorCode, Zxid};
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// Reading this virtual znode lets a connection use `checkStat`.
 const KEEPER_FEATURES: &str = "/keeper/feature_flags";
-
-/// The cached client session through which the console writes, and the credentials that opened it.
-#[derive(Default)]
-pub(in crate::admin) struct Writer(Mutex<Option<(Auth, Client)>>);
 
 /// The znode that the user saw.
 #[derive(Clone, Copy)]
@@ -144,7 +139,8 @@ impl Change<'_> {
     }
 }
 
-/// A client of this server, authenticated with `auth`.
+/// A client of this server, authenticated with `auth`. It is not kept for the next change, because
+/// an open session stops a large restore.
 pub(super) async fn client(admin: &Admin, auth: Auth) -> Outcome<Client> {
     let Some(port) = admin
         .server
@@ -154,22 +150,12 @@ pub(super) async fn client(admin: &Admin, auth: Auth) -> Outcome<Client> {
         let why = "the console cannot change znodes, because the client port requires TLS; use `vivarium shell`";
         return Err(Failure::new(503, why));
     };
-    let mut session = admin.console.0.lock().await;
-    if let Some((cached_auth, client)) = &*session
-        && *cached_auth == auth
-        && matches!(timeout(TIMEOUT, client.connected()).await, Ok(Ok(())))
-    {
-        return Ok(client.clone());
-    }
     let host = admin.process.local_client_host();
     let mut settings = ConnectSettings::default();
     settings.connect_within = TIMEOUT;
-    settings.auths = vec![auth.clone()];
+    settings.auths = vec![auth];
     let client = Client::open(&address(host, port), settings).await;
-    let client =
-        client.map_err(|error| Failure::new(503, format!("nothing was changed: {error}")))?;
-    *session = Some((auth, client.clone()));
-    Ok(client)
+    client.map_err(|error| Failure::new(503, format!("nothing was changed: {error}")))
 }
 
 /// A migration or a real znode at its path hides the virtual znode, whose `czxid` is 0.
