@@ -113,10 +113,14 @@ impl Clients {
 
     /// The tree was replaced. Read-only clients have already been disconnected.
     pub(crate) fn on_state_replaced(&mut self, now: Instant, sessions: &Sessions) {
+        self.end_read_only_mode(now);
+        self.locals.meet(|session| sessions.contains(session));
+    }
+
+    pub(crate) fn end_read_only_mode(&mut self, now: Instant) {
         if self.mode() == Mode::ReadOnly {
             self.wait_for_a_quorum(now);
         }
-        self.locals.meet(|session| sessions.contains(session));
     }
 
     /// Enters read-only mode if there has been no quorum for long enough, and the data is intact.
