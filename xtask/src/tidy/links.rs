@@ -1,5 +1,5 @@
 //! Checks that links in Markdown files point to existing files and headings, and that a
-//! crate's README has no link that is dead in rustdoc.
+//! crate's README has no link that is dead in rustdoc or on a forge.
 
 use super::Findings;
 use super::files::tracked;
@@ -22,6 +22,12 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
                      link, and override and list it in lib.rs, as crates/session does"
                 ));
             }
+        }
+        for label in undefined_labels(&text) {
+            findings.error(format!(
+                "{name}: a forge shows [{label}] with its brackets; remove them, or define the \
+                 link as crates/session does"
+            ));
         }
         for target in targets(&text).chain(definitions(&text).map(|(_, target)| target)) {
             let (path, heading) = target.split_once('#').unwrap_or((target, ""));
@@ -66,17 +72,29 @@ fn definitions(text: &str) -> impl Iterator<Item = (&str, &str)> {
     all.filter(|(label, target)| !label.contains(']') && is_relative(target))
 }
 
+/// Links such as ``[`Name`]``, which only rustdoc resolves without a definition.
+fn undefined_labels(text: &str) -> impl Iterator<Item = String> {
+    let links = prose(text).flat_map(|line| line.split("[`").skip(1));
+    let links = links.filter_map(|rest| rest.split_once('`'));
+    let bare =
+        links.filter(|(_, rest)| rest.starts_with(']') && !rest[1..].starts_with(['(', '[']));
+    let labels = bare.map(|(name, _)| format!("`{name}`"));
+    labels.filter(|label| !text.contains(&format!("\n[{label}]: ")))
+}
+
 fn is_relative(target: &str) -> bool {
     let path = target.split('#').next().unwrap_or_default();
     !target.contains("://") && (path.is_empty() || path.contains(['.', '/']))
 }
 
 /// Rustdoc's output lacks the repository's files. The first definition of a label wins, so `lib.rs`
-/// can point a README's reference link at a list of paths instead.
+/// can point a README's reference link at a list of paths instead, or at the item that it names.
 fn dead_in_rustdoc<'a>(readme: &'a str, library: &str) -> Vec<&'a str> {
     let unlisted = definitions(readme).filter(|(label, target)| {
-        !library.contains(&format!("//! [{label}]: #in-the-repository"))
-            || !library.contains(target.trim_start_matches("../"))
+        let is_item = library.contains(&format!("//! [{label}]: {}\n", label.trim_matches('`')));
+        let is_listed = library.contains(&format!("//! [{label}]: #in-the-repository"))
+            && library.contains(target.trim_start_matches("../"));
+        !is_item && !is_listed
     });
     let links = targets(readme).chain(unlisted.map(|(_, target)| target));
     links.filter(|target| !target.starts_with('#')).collect()
@@ -117,6 +135,12 @@ mod tests {
         let readme = "[a](a.md) [own](#own)\n\n[b]: ../b.md\n[c]: c.md\n[d]: d.md\n";
         let library = "//! [b]: #in-the-repository\n//! [c]: #in-the-repository\n//! b.md d.md";
         assert_eq!(dead_in_rustdoc(readme, library), ["a.md", "c.md", "d.md"]);
+    }
+
+    #[test]
+    fn a_link_to_an_item_needs_a_definition() {
+        let text = "[`A`], [`B`], [`C`](c.md), [`D`][d] and `[`\n\n[`B`]: b.rs\n";
+        assert_eq!(undefined_labels(text).collect::<Vec<_>>(), ["`A`"]);
     }
 
     #[test]
