@@ -1,9 +1,11 @@
-//! What an operator does to single nodes: deploys, drains, and volumes that are not mounted.
+//! What an operator does to single nodes: deploys, drains, and mistakes with their volumes.
 
+use super::hosts::server_id;
 use super::report::Shown;
 use super::{Checkable, Cluster};
 use sim_environment::{Fault, IoFault, SimDisk};
-use zab_node::Input;
+use std::time::Duration;
+use zab_node::{Directory, File, Input, Losses};
 
 impl<M: Checkable> Cluster<M> {
     /// Shuts a node down, and restarts it with `M` in place of the version from
@@ -46,6 +48,46 @@ impl<M: Checkable> Cluster<M> {
         self.environment
             .disk(node)
             .set_io_fault(Some(IoFault::Full));
+    }
+
+    /// Restarts all nodes without a file of their logs, which returns after `time`, while they run.
+    #[doc(hidden)]
+    pub fn hide_files(&mut self, name: &str, time: Duration) {
+        let (directory, name, all) = (Directory::Log, name.to_owned(), 0..self.hosts.len());
+        self.record_as(
+            Shown::Always,
+            format!("** every `{name}` is hidden for {time:?}"),
+        );
+        let (file, mut hidden) = (File { directory, name }, Vec::new());
+        for node in all.clone() {
+            self.strike(Fault::Crash(node));
+            hidden.push(self.environment.disk(node).files().remove(&file));
+            self.environment.disk(node).put_file(&file, None);
+        }
+        self.strike(Fault::Heal);
+        self.run_for(time);
+        for (node, bytes) in all.zip(hidden) {
+            self.environment.disk(node).put_file(&file, bytes);
+        }
+    }
+
+    /// Kills all nodes, empties the disks of all but `survivor`, which must have every command, and
+    /// refounds the cluster there.
+    #[doc(hidden)]
+    pub fn refound(&mut self, survivor: usize) {
+        self.strike(Fault::Crash(survivor));
+        for node in (0..self.hosts.len()).filter(|node| *node != survivor) {
+            self.exchange_disk(node, SimDisk::default());
+        }
+        self.record_as(
+            Shown::Always,
+            format!("** node {survivor} refounds the cluster"),
+        );
+        let (me, wall) = (server_id(survivor), self.wall_time(survivor));
+        let result = zab_node::refound(self.environment.disk(survivor), me, Losses::Refused, wall);
+        let explain = |error| format!("recovery: node {survivor} cannot refound: {error}");
+        self.require(result.map(drop).map_err(explain));
+        self.strike(Fault::Heal);
     }
 
     /// Kills a node, and takes its disk away until [`Cluster::mount`]. After [`Fault::Restart`], it

@@ -122,10 +122,17 @@ impl Environment {
         let task = queue.running.take().expect("a task has failed").task;
         let (directory, is_log) = (task.op.directory(), task.lane == Lane::Log);
         queue.waiting.push_front(task);
-        let mut free = self.disk(machine).free_space_while_full(directory);
-        free.log_waits = is_log;
-        self.deliver(machine, Waiting::Event(Event::DiskFull(free)));
         self.begin_disk_task(machine, index);
+        let queue = &self.process(machine).expect("it runs").disk_queues.0[index];
+        if queue
+            .running
+            .as_ref()
+            .is_some_and(|it| it.failure == Some(DiskError::Full))
+        {
+            let mut free = self.disk(machine).free_space_while_full(directory);
+            free.log_waits = is_log;
+            self.deliver(machine, Waiting::Event(Event::DiskFull(free)));
+        }
     }
 
     /// Ends the stall of a machine's disk. Returns whether there was one.

@@ -1,6 +1,6 @@
 //! The effects of each [`Fault`].
 
-use super::Environment;
+use super::{Environment, Event, Waiting};
 use crate::disk::{IoFault, Survival};
 use crate::fault::Fault;
 use crate::network::{Network, Port};
@@ -209,6 +209,10 @@ impl Environment {
                 .is_some_and(|it| it.disk_queues.has_failed())
             {
                 self.crash(machine);
+            }
+            // So would a report of a full disk that it has yet to read.
+            if let Some(process) = self.process(machine) {
+                (process.inbox).retain(|it| !matches!(it, Waiting::Event(Event::DiskFull(_))));
             }
             self.restart(machine);
         }

@@ -1,4 +1,4 @@
-//! Runs in which an operator takes and restores backups, and leaves volumes unmounted.
+//! Runs in which an operator restores backups, refounds the cluster, and mislays volumes and files.
 
 use super::service::Command;
 use super::{Cluster, rule_of};
@@ -27,6 +27,10 @@ enum Step {
     RestoreByMistake(usize),
     /// All nodes start again, and these have no volumes.
     Unmount(u8),
+    /// All nodes start again without their manifests, which return after so many milliseconds.
+    HideManifests(u64),
+    /// All other nodes lose their disks. As the manual says, a new backup follows.
+    Refound(usize),
     Elect,
 }
 
@@ -40,11 +44,13 @@ pub(super) fn play(rng: &mut Rng, steps: &mut Rng, may_shrink: &mut dyn FnMut() 
         let (node, all) = (steps.index(setup.voters), u8::MAX);
         let some = u8::try_from(steps.below(32)).expect("it fits") | 1 << node;
         let nodes = steps.pick(&[1 << node, some, all]);
-        match steps.below(10) {
+        match steps.below(13) {
             0 => Step::Backup(node),
             1..5 => Step::Restore(nodes),
             5 => Step::RestoreByMistake(node),
             6..9 => Step::Unmount(nodes),
+            9 if setup.voters > 1 => Step::HideManifests(steps.range(0, 5_000)),
+            10..12 => Step::Refound(node),
             _ => Step::Elect,
         }
     });
@@ -62,19 +68,7 @@ fn run(setup: &Setup, steps: &[Step]) {
     let mut highest = write(&mut cluster, setup.voters);
     for step in steps {
         match (*step, saved) {
-            (Step::Backup(node), _) => {
-                all().for_each(|node| _ = cluster.submit_once(node, Command::direct(300)));
-                let zxid =
-                    cluster.block_on(async move |handles| handles.get(node).backup("backup").await);
-                require!(CallOutcome, zxid.is_ok(), "a backup ends with {zxid:?}");
-                let zxid = zxid.unwrap_or_default();
-                saved = Some(
-                    cluster
-                        .committed()
-                        .partition_point(|it| it.context.zxid <= zxid),
-                );
-                check_careless_versions(cluster.peek(node).expect("it runs"));
-            }
+            (Step::Backup(node), _) => saved = Some(back_up(&mut cluster, setup.voters, node)),
             (Step::Restore(nodes), Some(saved)) => {
                 cluster.advance_clock(Duration::from_mins(10));
                 cluster.restore("backup", &members(nodes));
@@ -93,6 +87,12 @@ fn run(setup: &Setup, steps: &[Step]) {
             (Step::Unmount(nodes), _) => {
                 start_without_volumes(&mut cluster, setup.voters, &members(nodes));
             }
+            (Step::HideManifests(millis), _) => cluster.hide_files("manifest", ms(millis)),
+            (Step::Refound(node), _) => {
+                cluster.refound(node);
+                cluster.recover();
+                saved = Some(back_up(&mut cluster, setup.voters, node));
+            }
             (Step::Elect, _) => cluster.inflict(Fault::Crash(cluster.leader().unwrap_or(0))),
         }
         let next = write(&mut cluster, setup.voters);
@@ -104,6 +104,18 @@ fn run(setup: &Setup, steps: &[Step]) {
         highest = next;
     }
     cluster.settle();
+}
+
+/// Returns how many commands the backup holds.
+fn back_up(cluster: &mut Cluster, voters: usize, node: usize) -> usize {
+    (0..voters).for_each(|node| _ = cluster.submit_once(node, Command::direct(300)));
+    let zxid = cluster.block_on(async move |handles| handles.get(node).backup("backup").await);
+    require!(CallOutcome, zxid.is_ok(), "a backup ends with {zxid:?}");
+    check_careless_versions(cluster.peek(node).expect("it runs"));
+    let zxid = zxid.unwrap_or_default();
+    cluster
+        .committed()
+        .partition_point(|it| it.context.zxid <= zxid)
 }
 
 /// Recovers, writes at each node, and returns the last zxid.
