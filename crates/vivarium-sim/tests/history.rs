@@ -312,3 +312,17 @@ fn a_crashed_clients_call_may_have_taken_effect() {
         "{message}"
     );
 }
+
+#[test]
+fn growing_tokens_of_a_crowd_are_explained_in_any_order_of_their_replies() {
+    let history = History::default();
+    for round in 0..5_u64 {
+        let calls = Vec::from_iter((0..40).map(|_| history.start("next token")));
+        for (index, call) in (0..).zip(calls) {
+            history.finish(call, Outcome::Ok(1 + round * 40 + index * 7 % 40));
+        }
+    }
+    history.assert_allowed(0, |&highest, _, reply| {
+        reply.copied().filter(|token| *token > highest)
+    });
+}

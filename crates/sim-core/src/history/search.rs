@@ -47,6 +47,16 @@ pub(super) struct Search<'a, O, R, S> {
     /// The work to do, in stacks. The lowest key comes first.
     queue: BTreeMap<usize, Vec<(Order<S>, Extension)>>,
     steps: usize,
+    first: First,
+}
+
+/// Which of the calls that may come next is tried first.
+#[derive(Clone, Copy, PartialEq)]
+enum First {
+    EarliestReturn,
+    /// For a state that only grows, such as the highest token. There, a call that comes too early
+    /// dooms the lower ones, and the search would try all their subsets before it went back.
+    LowestState,
 }
 
 /// The answered calls that a partial order contains, and the state that it leaves.
@@ -102,10 +112,21 @@ impl<'a, O: PartialEq, R, S: Clone + Ord> Search<'a, O, R, S> {
             seen: BTreeMap::new(),
             queue: BTreeMap::new(),
             steps: 0,
+            first: First::EarliestReturn,
         }
     }
 
     pub(super) fn run(mut self, state: S, model: &impl Model<O, R, S>) -> Verdict<'a, O, R, S> {
+        let verdict = self.attempt(state.clone(), model);
+        if !matches!(verdict, Verdict::GaveUp(_)) {
+            return verdict;
+        }
+        (self.seen, self.queue, self.steps) = Default::default();
+        self.first = First::LowestState;
+        self.attempt(state, model)
+    }
+
+    fn attempt(&mut self, state: S, model: &impl Model<O, R, S>) -> Verdict<'a, O, R, S> {
         let mut furthest = Position {
             first_missing: 0,
             later: BTreeSet::new(),
@@ -140,6 +161,7 @@ impl<'a, O: PartialEq, R, S: Clone + Ord> Search<'a, O, R, S> {
     fn append_answered(&mut self, order: &Order<S>, model: &impl Model<O, R, S>) {
         let mut candidates = self.concurrent[order.position.first_missing].clone();
         candidates.retain(|it| !order.position.later.contains(it));
+        let mut positions = Vec::new();
         for index in candidates.into_iter().rev() {
             self.steps += 1;
             let call = self.answered[index];
@@ -149,12 +171,18 @@ impl<'a, O: PartialEq, R, S: Clone + Ord> Search<'a, O, R, S> {
                 while position.later.remove(&position.first_missing) {
                     position.first_missing += 1;
                 }
-                self.visit(Order {
-                    position,
-                    unknown: order.unknown.clone(),
-                    unknown_in_a_row: 0,
-                });
+                positions.push(position);
             }
+        }
+        if self.first == First::LowestState {
+            positions.sort_by(|one, other| other.state.cmp(&one.state));
+        }
+        for position in positions {
+            self.visit(Order {
+                position,
+                unknown: order.unknown.clone(),
+                unknown_in_a_row: 0,
+            });
         }
     }
 
@@ -193,7 +221,10 @@ impl<'a, O: PartialEq, R, S: Clone + Ord> Search<'a, O, R, S> {
     }
 
     fn push(&mut self, order: Order<S>, extension: Extension) {
-        let missing = self.answered.len() - order.position.first_missing;
+        let mut missing = self.answered.len() - order.position.first_missing;
+        if self.first == First::LowestState {
+            missing -= order.position.later.len();
+        }
         let unknown = order.unknown_in_a_row + usize::from(matches!(extension, Extension::Unknown));
         let stack = self.queue.entry(missing + UNKNOWN_PENALTY * unknown);
         stack.or_default().push((order, extension));
