@@ -319,7 +319,8 @@ fn growing_tokens_of_a_crowd_are_explained_in_any_order_of_their_replies() {
     for round in 0..5_u64 {
         let calls = Vec::from_iter((0..40).map(|_| history.start("next token")));
         for (index, call) in (0..).zip(calls) {
-            history.finish(call, Outcome::Ok(1 + round * 40 + index * 7 % 40));
+            let token = 1 + round * 40 + index * 7 % 40;
+            history.finish(call, sim_core::history::Outcome::Ok(token));
         }
     }
     history.assert_allowed(0, |&highest, _, reply| {

@@ -23,7 +23,8 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
                 ));
             }
         }
-        for label in undefined_labels(&text) {
+        // Pages below `src` are read only in rustdoc.
+        for label in undefined_labels(&text).filter(|_| !name.contains("/src/")) {
             findings.error(format!(
                 "{name}: a forge shows [{label}] with its brackets; remove them, or define the \
                  link as crates/session does"
