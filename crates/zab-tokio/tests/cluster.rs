@@ -6,7 +6,7 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::Mutex;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -201,10 +201,16 @@ pub(crate) async fn stop_all_but_the_first(nodes: &[Node]) {
     status.wait_for(|it| it.leader.is_none()).await.unwrap();
 }
 
-/// Returns after a whole batch of the node's thread, which takes up the calls polled so far.
+/// Returns when the node has taken up the calls polled so far. It sends them before any later read.
 pub(crate) async fn pass_a_batch(node: &Node) {
+    // Quick reads could all run in one batch, so each uses up its batch's turn. The first batch may
+    // have postponed the calls.
+    let use_up_the_turn = |_: &List| {
+        let end = Instant::now() + Duration::from_millis(6);
+        while Instant::now() < end {}
+    };
     for _ in 0..2 {
-        node.read_stale(|_| ()).await.unwrap();
+        node.read_stale(use_up_the_turn).await.unwrap();
     }
 }
 
