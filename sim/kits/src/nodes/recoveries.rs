@@ -37,7 +37,7 @@ enum Step {
 pub(super) fn play(rng: &mut Rng, steps: &mut Rng, may_shrink: &mut dyn FnMut() -> bool) -> Played {
     let setup = Setup {
         seed: rng.below(1 << 32),
-        voters: rng.pick(&[1, 2, 3, 3, 3, 5]),
+        voters: rng.pick(&[1, 1, 2, 3, 3, 3, 5]),
     };
     let first = Step::Backup(steps.index(setup.voters));
     let later = (0..steps.range(1, 6)).map(|_| {
@@ -50,6 +50,7 @@ pub(super) fn play(rng: &mut Rng, steps: &mut Rng, may_shrink: &mut dyn FnMut() 
             5 => Step::RestoreByMistake(node),
             6..9 => Step::Unmount(nodes),
             9 if setup.voters > 1 => Step::HideManifests(steps.range(0, 5_000)),
+            9 => Step::Unmount(all),
             10..12 => Step::Refound(node),
             _ => Step::Elect,
         }
