@@ -427,8 +427,9 @@ fn is_ephemeral(tree: &Tree, path: &str) -> bool {
 /// Whether a restore has to change the live znode. Versions never go back.
 fn differs(live: &Tree, path: &str, backup: &Tree, source: &str) -> bool {
     let (found, wanted) = (parts(live, path), parts(backup, source));
-    let is_same =
-        |(found, wanted): (&Part, &Part)| found.0 == wanted.0 && !is_later(wanted.1, found.1);
+    let is_same = |(found, wanted): (&Part, &Part)| {
+        found == wanted || found.0 == wanted.0 && is_later(found.1, wanted.1)
+    };
     !found.iter().zip(&wanted).all(is_same)
 }
 
@@ -455,7 +456,8 @@ fn parts(tree: &Tree, path: &str) -> [Part; 2] {
 }
 
 fn is_later(version: i32, other: i32) -> bool {
-    version.wrapping_sub(other) > 0
+    // It may have wrapped around, or be ahead by more than half of all numbers.
+    version.wrapping_sub(other) > 0 || version.cast_unsigned() > other.cast_unsigned()
 }
 
 /// How many children each znode has ever had. A `Stat` loses the highest bit of that number.
