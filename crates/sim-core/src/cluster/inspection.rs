@@ -34,6 +34,16 @@ impl<M: Checkable> Cluster<M> {
         self.hosts[node].pause = Pause::new(times);
     }
 
+    /// Kills all nodes, and lengthens the timeouts with which they will start.
+    pub fn raise_timeouts(&mut self, extra: Duration) {
+        for node in 0..self.hosts.len() {
+            self.strike(crate::Fault::Crash(node));
+            let settings = &mut self.hosts[node].settings;
+            settings.peer_timeout += extra;
+            settings.catch_up_timeout += extra;
+        }
+    }
+
     /// Whether an old node has stopped at a new command; see `ClusterBuilder::deploying_over`.
     pub fn needs_upgrade(&self, node: usize) -> bool {
         self.hosts[node].needs_upgrade

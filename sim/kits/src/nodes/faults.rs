@@ -72,8 +72,7 @@ impl Setup {
         let (voters, spare_nodes) =
             rng.pick(&[(3, 0), (3, 0), (3, 0), (1, 2), (2, 1), (3, 1), (5, 0)]);
         // Up to four of the seed's failover timeouts, which is twice its peer timeout.
-        let failover_ms = if seed.is_multiple_of(3) { 1_000 } else { 150 };
-        let pause_max = failover_ms * rng.pick(&[0, 0, 0, 0, 1, 4]);
+        let pause_max = failover_ms(seed) * rng.pick(&[0, 0, 0, 0, 1, 4]);
         Setup {
             seed,
             voters,
@@ -111,6 +110,11 @@ impl Setup {
         cluster.set_change_capacity(self.change_capacity);
         cluster
     }
+}
+
+/// The `failover_timeout` that `Cluster` gives this seed. Its `peer_timeout` is twice as long.
+fn failover_ms(seed: u64) -> u64 {
+    if seed.is_multiple_of(3) { 1_000 } else { 150 }
 }
 
 fn draw_steps(nodes: usize, rng: &mut Rng) -> Vec<Step> {
@@ -181,6 +185,12 @@ fn run(setup: &Setup, steps: &[Step]) {
     // Longer pauses may cause an election at any time.
     if setup.has_tasks && setup.pause_ms == [0; 3] {
         after_faults::check(&mut cluster, setup, &calls, &subscribers);
+    }
+    // Each leader that takes such a snapshot is replaced, so a node that needs one may never catch
+    // up. The operator does what the nodes' warnings say.
+    let [save_ms, digest_ms, _] = setup.pause_ms;
+    if save_ms + digest_ms >= 2 * failover_ms(setup.seed) {
+        cluster.raise_timeouts(ms(2 * (save_ms + digest_ms)));
     }
     cluster.settle();
     // A timer may have fired since the last reads.
