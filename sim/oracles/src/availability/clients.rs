@@ -238,6 +238,7 @@ impl Availability {
         state: &ClientState,
     ) -> Checked {
         let (record, sync_timeout) = (&mut self.clients[client], settings.longest_sync_timeout());
+        let commit_max = 2 * sync_timeout + self.slowness.metadata_time();
         let is_owed = self.servers[state.server].owes_at(now);
         let is_served = is_owed && !state.is_frozen;
         let within = |rule: Rule, since: Micros, limit: Micros, what: &str| {
@@ -264,7 +265,7 @@ impl Availability {
         let known = record.request.filter(|(id, _)| Some(*id) == request);
         record.request = known.or(request.map(|id| (id, now)));
         if let Some((_, since)) = record.request {
-            within(Rule::WritesCommit, since, 2 * sync_timeout, "has no answer")?;
+            within(Rule::WritesCommit, since, commit_max, "has no answer")?;
         }
 
         let can_open = self.slowness.commit_time() <= state.timeout * 2 / 3;
@@ -277,7 +278,7 @@ impl Availability {
         }
 
         if is_owed && state.is_frozen && state.has_global_session {
-            let limit = state.timeout * 4 / 3 + 2 * settings.tick + 2 * sync_timeout;
+            let limit = state.timeout * 4 / 3 + 2 * settings.tick + commit_max;
             let what = "is frozen and still has its session";
             within(Rule::DeadSessionEnds, record.awake_at, limit, what)?;
         } else {

@@ -70,6 +70,11 @@ impl Slowness {
         2 * self.round_trip + burst + 2 * self.sync
     }
 
+    /// How long a write may wait for the manifest and the history, which have two copies each.
+    pub(super) fn metadata_time(self) -> Micros {
+        4 * self.sync
+    }
+
     pub(super) fn is_within_bounds(self, settings: &Settings) -> bool {
         // A server takes no more of a burst than its backlog holds, and then waits for its disk: for
         // the sync that is running, a manifest, and the records.
