@@ -202,6 +202,10 @@ pub(crate) async fn stop_all_but_the_first(nodes: &[Node]) {
 }
 
 /// Returns when the node has taken up the calls polled so far. It sends them before any later read.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the node times its turns by the real clock"
+)]
 pub(crate) async fn pass_a_batch(node: &Node) {
     // Quick reads could all run in one batch, so each uses up its batch's turn. The first batch may
     // have postponed the calls.

@@ -238,7 +238,7 @@ impl Availability {
         state: &ClientState,
     ) -> Checked {
         let (record, sync_timeout) = (&mut self.clients[client], settings.longest_sync_timeout());
-        let commit_max = 2 * sync_timeout + self.slowness.metadata_time();
+        let commit_max = self.slowness.syncs_in_a_row().max(2 * sync_timeout);
         let is_owed = self.servers[state.server].owes_at(now);
         let is_served = is_owed && !state.is_frozen;
         let within = |rule: Rule, since: Micros, limit: Micros, what: &str| {

@@ -70,9 +70,10 @@ impl Slowness {
         2 * self.round_trip + burst + 2 * self.sync
     }
 
-    /// How long a write may wait for the manifest and the history, which have two copies each.
-    pub(super) fn metadata_time(self) -> Micros {
-        4 * self.sync
+    /// The syncs that a write may need in a row: one that is running, its own, and two each for the
+    /// manifest, the history and the promise.
+    pub(super) fn syncs_in_a_row(self) -> Micros {
+        8 * self.sync
     }
 
     pub(super) fn is_within_bounds(self, settings: &Settings) -> bool {

@@ -357,7 +357,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { with_node_rules! {
             "a sound leader keeps its epoch and its sound learners"
             "as Q1";
         WritesCommit Q3 Liveness "writes commit"
-            "a request is answered within 2 `syncLimit` and four fsyncs, and a write is not refused for memory that a sound quorum has"
+            "a request is answered within 2 `syncLimit` or eight fsyncs, and a write is not refused for memory that a sound quorum has"
             "as Q1: every client that reads its replies at once";
         LiveClientKept Q4 Liveness "live client kept"
             "a client that pings, and reads the replies, keeps its connection and its session"
@@ -366,7 +366,7 @@ macro_rules! with_service_rules { ($($protocol:tt)*) => { with_node_rules! {
             "a client resumes its session, or gets a new one, within T and 3 `syncLimit`"
             "as Q1; a new session only if a commit takes at most 2T/3";
         DeadSessionEnds Q6 Liveness "dead session ends"
-            "the session of a frozen client ends within 4T/3, two ticks, 2 `syncLimit` and four fsyncs"
+            "the session of a frozen client ends within 4T/3, two ticks, and 2 `syncLimit` or eight fsyncs"
             "as Q1";
         ClientReleased Q7 Liveness "client released"
             "a server that is cut off closes its clients' connections within `syncLimit` and two ticks"
