@@ -5,6 +5,7 @@ use crate::support::disk::MemDisk;
 use crate::support::harness::{Harness, config, recover};
 use crate::support::model::txn;
 use crate::truncation::{queued_log, z};
+use std::fmt::Debug;
 use wal::{Disk, File, Repair, Scrubbed, Settled, Ticket, Wal, WalConfig, snapshot_file};
 use zk_types::{Epoch, Zxid};
 
@@ -26,7 +27,7 @@ pub(crate) fn log_with_snapshots() -> Harness {
 }
 
 /// Runs all tasks.
-pub(crate) fn run(wal: &mut Wal, disk: &mut MemDisk) {
+pub(crate) fn run(wal: &mut Wal, disk: &mut impl Disk<Error: Debug>) {
     wal.flush();
     let mut rounds = 0..100_000;
     while let Some(task) = wal.poll_task() {

@@ -53,13 +53,7 @@ impl Server {
     }
 
     fn run(&mut self) -> Vec<Settled> {
-        self.wal.flush();
-        while let Some(task) = self.wal.poll_task() {
-            let bytes = task.run(&mut self.disk).unwrap();
-            if let Some(id) = task.id {
-                self.wal.try_on_done(id, bytes).unwrap();
-            }
-        }
+        crate::offline::settle(&mut self.wal, &mut self.disk);
         std::iter::from_fn(|| self.wal.poll_settled()).collect()
     }
 
