@@ -22,7 +22,9 @@ pub const CLIENTS_MAX: usize = 16_384;
 /// The state machine `M`, with the latest reply to each client. It dereferences to `M`.
 ///
 /// Its commands and snapshots are not those of `M`, so it is for new clusters. Replies are stored,
-/// so change their type only as you would change that of the state.
+/// so change their type as you would that of the state. `migrate` never sees them: if a new
+/// [`StateMachine::VERSION`] cannot read them, a retry of an earlier call gets
+/// [`Reply::Forgotten`].
 pub struct Once<M: StateMachine> {
     machine: M,
     table: Table<M::Reply>,
@@ -43,7 +45,7 @@ struct Table<R> {
 #[derive(PartialEq, Serialize, Deserialize)]
 struct Latest<R> {
     number: u64,
-    /// `None` before the first call.
+    /// `None` before the first call, or if a migration has dropped it.
     reply: Option<R>,
     used: u64,
 }
@@ -175,7 +177,9 @@ impl<M: StateMachine<Reply: Clone + Serialize + DeserializeOwned>> StateMachine 
     fn migrate(&mut self, version: u32, piece: &[u8]) -> Result<(), Box<dyn Error>> {
         match self.is_table_restored {
             true => self.machine.migrate(version, piece),
-            false => self.restore(piece),
+            false => self
+                .restore(piece)
+                .or_else(|_| self.restore_table_without_replies(piece)),
         }
     }
 }
@@ -190,17 +194,64 @@ impl<M: StateMachine<Reply: Serialize + DeserializeOwned>> Snapshot for Once<M> 
             return self.machine.restore(piece);
         }
         self.table.restore(piece)?;
-        self.by_use = self
-            .table
-            .clients
-            .iter()
-            .map(|(id, it)| (it.used, *id))
-            .collect();
+        self.index_clients();
         Ok(())
     }
 
+    /// No command depends on a stored reply. So replies are left out, or a deploy that rewords one
+    /// would make the nodes differ, and stop them from serving.
     fn state_digest(&self) -> Option<StateDigest> {
-        Some(self.machine.state_digest()?.and(self.table.state_digest()?))
+        let table = self.table.without_replies::<()>();
+        Some(self.machine.state_digest()?.and(table.state_digest()?))
+    }
+}
+
+impl<M: StateMachine> Once<M> {
+    fn restore_table_without_replies(&mut self, piece: &[u8]) -> Result<(), Box<dyn Error>> {
+        let mut table = Table::<ciborium::Value>::default();
+        table.restore(piece)?;
+        self.table = table.without_replies();
+        self.index_clients();
+        Ok(())
+    }
+
+    fn index_clients(&mut self) {
+        let clients = self.table.clients.iter();
+        self.by_use = clients.map(|(id, it)| (it.used, *id)).collect();
+    }
+}
+
+impl<R> Table<R> {
+    fn without_replies<Other>(&self) -> Table<Other> {
+        let clients = self
+            .clients
+            .iter()
+            .map(|(id, &Latest { number, used, .. })| {
+                let reply = None;
+                (
+                    *id,
+                    Latest {
+                        number,
+                        reply,
+                        used,
+                    },
+                )
+            });
+        Table {
+            clients: clients.collect(),
+            last_id: self.last_id,
+            uses: self.uses,
+        }
+    }
+}
+
+impl<R> Default for Table<R> {
+    fn default() -> Self {
+        Table {
+            clients: BTreeMap::new(),
+            last_id: 0,
+            uses: 0,
+        }
     }
 }
 
@@ -208,11 +259,7 @@ impl<M: StateMachine> Default for Once<M> {
     fn default() -> Self {
         Once {
             machine: M::default(),
-            table: Table {
-                clients: BTreeMap::new(),
-                last_id: 0,
-                uses: 0,
-            },
+            table: Table::default(),
             by_use: BTreeMap::new(),
             is_table_restored: false,
         }

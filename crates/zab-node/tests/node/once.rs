@@ -1,6 +1,8 @@
 //! `Once` without a node.
 
+use serde::{Deserialize, Serialize};
 use std::error::Error;
+use std::marker::PhantomData;
 use std::time::Duration;
 use zab_node::once::{CLIENTS_MAX, Client, Command, Reply};
 use zab_node::{Context, Once, Snapshot, StateDigest, StateMachine, Zxid};
@@ -112,4 +114,71 @@ fn deadlines_versions_pieces_and_digests_are_passed_on() {
         .for_each(|it| migrated.migrate(0, &it).unwrap());
     assert_eq!(migrated.0, [2, 2]);
     assert_eq!(migrated.save().next(), state.save().next());
+}
+
+/// Counts its commands, and replies with the count plus `EXTRA`.
+#[derive(Serialize, Deserialize)]
+struct Counter<R, const EXTRA: u8 = 0>(u8, #[serde(skip)] PhantomData<R>);
+
+impl<R, const EXTRA: u8> Default for Counter<R, EXTRA> {
+    fn default() -> Self {
+        Counter(0, PhantomData)
+    }
+}
+
+impl<R: From<u8>, const EXTRA: u8> StateMachine for Counter<R, EXTRA> {
+    type Command = ();
+    type Reply = R;
+
+    fn apply(&mut self, (): ()) -> R {
+        self.0 += 1;
+        R::from(self.0 + EXTRA)
+    }
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+enum OldReply {
+    Counted {
+        count: u8,
+        digits: Vec<u8>,
+        wide: Option<u128>,
+    },
+}
+
+impl From<u8> for OldReply {
+    fn from(count: u8) -> OldReply {
+        let (digits, wide) = (vec![count; 40], Some(u128::MAX));
+        OldReply::Counted {
+            count,
+            digits,
+            wide,
+        }
+    }
+}
+
+fn after_a_call<const EXTRA: u8>() -> (Once<Counter<OldReply, EXTRA>>, Client) {
+    let mut state = Once::default();
+    let mut client = apply(&mut state, Command::Register).registered().unwrap();
+    apply(&mut state, client.call(()));
+    (state, client)
+}
+
+#[test]
+fn a_deploy_that_changes_only_replies_changes_no_digest() {
+    let digests = [
+        after_a_call::<0>().0.state_digest(),
+        after_a_call::<7>().0.state_digest(),
+    ];
+    let [old, new] = digests.map(|it| postcard::to_vec(&it.unwrap()).unwrap());
+    assert_eq!(old, new);
+}
+
+#[test]
+fn a_migration_forgets_replies_of_another_type_and_applies_nothing_twice() {
+    let (old, mut client) = after_a_call::<0>();
+    let mut new = Once::<Counter<char>>::default();
+    old.save().for_each(|it| new.migrate(0, &it).unwrap());
+    let retry = Command::Call(client.clone(), ());
+    assert_eq!(apply(&mut new, retry), Reply::Forgotten);
+    assert_eq!(apply(&mut new, client.call(())), Reply::Applied('\u{2}'));
 }
