@@ -17,7 +17,7 @@ pub(super) struct Idle {
 impl Idle {
     /// A new record waits for the two syncs of that write. Clients write at round periods, such as
     /// a tick or half of one. So the delay is not round, and differs between servers, which keeps
-    /// a quorum free.
+    /// a quorum free unless their disks are slow.
     pub(super) fn new(me: ServerId, tick: Duration) -> Idle {
         let turn = u32::try_from(me.0 % 7).expect("it is below 7");
         Idle {
