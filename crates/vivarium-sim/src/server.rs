@@ -3,7 +3,7 @@
 
 use crate::addresses::{CLIENT_PORT, ip};
 use replica::io::{Input, Output};
-use replica::{ConnId, Notice, PeerPort, Reading, Replica, Settings, accepted_link};
+use replica::{ConnId, LocalSessions, Notice, PeerPort, Reading, Replica, Settings, accepted_link};
 use sim_environment::{Environment, Event, Incoming, Port, SocketId};
 use std::time::Duration;
 use zab_core::LinkId;
@@ -14,6 +14,7 @@ pub(crate) struct Server {
     members: Membership,
     /// Lets a short run reach snapshots and new log segments.
     has_small_files: bool,
+    pub(crate) local_sessions: LocalSessions,
     replica: Option<Replica>,
     /// The number of connections accepted so far.
     accepted: u64,
@@ -34,6 +35,7 @@ impl Server {
             machine,
             members: Membership::parse(&lines).expect("the lines are well formed"),
             has_small_files,
+            local_sessions: LocalSessions::Never,
             replica: None,
             accepted: 0,
         }
@@ -85,6 +87,7 @@ impl Server {
         config.session_timeout_min = config.tick * 2;
         config.session_timeout_max = config.tick * 20;
         config.extended_types = true;
+        config.sessions.local = self.local_sessions;
         if self.has_small_files {
             config.segment_bytes = 32 << 10;
             config.snapshot_txns = 200;

@@ -61,7 +61,7 @@ enum Work {
     Writes,
     Barriers,
     Acls,
-    Mirrors,
+    Mirrors { has_local_sessions: bool },
 }
 
 /// What all jobs share.
@@ -101,7 +101,9 @@ pub fn play(settings: u64, seed: u64, may_shrink: &mut dyn FnMut() -> bool) -> P
         Work::Queues,
         Work::Writes,
         Work::Writes,
-        Work::Mirrors,
+        Work::Mirrors {
+            has_local_sessions: seed % 8 >= 4,
+        },
         Work::Barriers,
         Work::Acls,
     ]);
@@ -163,7 +165,9 @@ fn run(seed: u64, work: Work, steps: &[Step]) {
         Work::Writes => writes::run(&mut workload, steps),
         Work::Barriers => barriers::run(&mut workload, steps),
         Work::Acls => acls::run(&mut workload, steps),
-        Work::Mirrors => mirrors::run(&mut workload, steps),
+        Work::Mirrors { has_local_sessions } => {
+            mirrors::run(&mut workload, has_local_sessions, steps)
+        }
     }
 }
 

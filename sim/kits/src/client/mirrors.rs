@@ -25,7 +25,22 @@ pub(super) struct Mirrors {
     is_over: Cell<bool>,
 }
 
-pub(super) fn run(workload: &mut Workload<Seen>, steps: &[Step]) {
+/// A local session begins without the leader, so the next one may be at a server that lags.
+const MOVE_TO_A_LAGGARD: [Step; 6] = [
+    Step::AwaitWrite,
+    Step::Isolate(vivarium_sim::Group::OutsideQuorum),
+    Step::Wait(100),
+    Step::ResetConnections(vivarium_sim::Group::Clients),
+    Step::Wait(1_500),
+    Step::Recover,
+];
+
+pub(super) fn run(workload: &mut Workload<Seen>, has_local_sessions: bool, steps: &[Step]) {
+    let mut steps = steps.to_vec();
+    if has_local_sessions {
+        workload.simulation.restart_with_local_sessions();
+        steps.extend(MOVE_TO_A_LAGGARD.repeat(8));
+    }
     let (servers, seen) = (
         workload.simulation.connect_string(),
         Rc::clone(&workload.seen),
@@ -54,7 +69,7 @@ pub(super) fn run(workload: &mut Workload<Seen>, steps: &[Step]) {
         Step::LoseReply(vivarium_sim::Group::Clients),
         Step::Wait(700),
     ];
-    workload.run(&[steps, &loss.repeat(4)].concat());
+    workload.run(&[steps, loss.repeat(4)].concat());
     workload.seen.mirrors.is_over.set(true);
     workload.simulation.run_for(SESSION_TIMEOUT * 6);
     workload.once(async |client, seen| check(client, &seen.mirrors).await);

@@ -25,6 +25,8 @@ enum Step {
     Return,
     /// A crash, and a start at once.
     Restart(usize),
+    /// The same for the first node that refuses to answer.
+    RestartRefused,
     AvoidLeading(usize, bool),
 }
 
@@ -53,9 +55,12 @@ pub(super) fn play(rng: &mut Rng, steps: &mut Rng, may_shrink: &mut dyn FnMut() 
         7..10 => Step::AvoidLeading(steps.pick(&[0, 0, 1]), steps.percent(75)),
         _ => Step::Return,
     });
-    let steps = [first].into_iter().chain(later).collect();
+    let mut all = Vec::from_iter([first].into_iter().chain(later));
+    if steps.percent(60) {
+        all.insert(1 + steps.index(all.len()), Step::RestartRefused);
+    }
     let run = |steps: &[Step]| run(&setup, steps);
-    verdict::play(format!("{setup:?}"), steps, run, rule_of, may_shrink)
+    verdict::play(format!("{setup:?}"), all, run, rule_of, may_shrink)
 }
 
 fn run(setup: &Setup, steps: &[Step]) {
@@ -98,8 +103,12 @@ fn run(setup: &Setup, steps: &[Step]) {
                 away = None;
                 cluster.inflict(Fault::Heal);
             }
-            Step::Restart(offset) if away.is_none() => {
-                let node = node(offset);
+            Step::Restart(_) | Step::RestartRefused if away.is_none() => {
+                let node = match (*step, standings.iter().find(|(_, it)| !it.answers)) {
+                    (Step::Restart(offset), _) => node(offset),
+                    (_, Some((&refused, _))) => refused,
+                    (_, None) => continue,
+                };
                 let was_contradicted = cluster.is_contradicted(node);
                 standings.remove(&node);
                 drained.remove(&node);
@@ -125,6 +134,7 @@ fn run(setup: &Setup, steps: &[Step]) {
             | Step::Crash(_)
             | Step::Isolate(_)
             | Step::Restart(_)
+            | Step::RestartRefused
             | Step::AvoidLeading(..) => continue,
         }
         cluster.run_for(ms(10_000));
