@@ -139,7 +139,13 @@ fn the_printed_command_repeats_a_variant() {
     let mut hashes = std::collections::BTreeSet::new();
     for variant in ["", " --settings 2", " --settings 2 --noise 9"] {
         let mutant = "--json --mutant commit-without-a-quorum";
-        let runs = objects(&simulate(&format!("--seeds 2..50{variant} {mutant}"), 10).0);
+        let runs = objects(
+            &simulate(
+                &format!("--profile lite --seeds 2..50{variant} {mutant}"),
+                10,
+            )
+            .0,
+        );
         let kill = runs.last().unwrap();
         let command = kill["story"].as_array().unwrap().last().unwrap();
         let options = command

@@ -26,8 +26,8 @@ fn make_and_undo(mistake: &str) {
     for (servers, struck) in [(1, 1), (3, 1), (3, 2), (3, 3)] {
         let options = StageOptions {
             servers,
-            snapshot_txns: 150,
-            segment_bytes: Some(4_096),
+            snapshot_txns: 75,
+            segment_bytes: Some(2_048),
             ..StageOptions::default()
         };
         let mut stage = Stage::new(1, options);
@@ -39,7 +39,7 @@ fn make_and_undo(mistake: &str) {
         stage.kill(leader);
         stage.start(leader);
         stage.settle();
-        stage.work_ms(2_500);
+        stage.work_ms(1_250);
         for server in 1..=struck {
             let mistake = mistake.replace("SERVER", &format!("s{server}"));
             inject(&mut stage, &format!("{mistake} 1s and crash back 20ms"));

@@ -40,7 +40,10 @@ fn the_only_server_that_the_command_knows_may_be_replaced() {
 #[test]
 fn a_command_fails_over_to_other_members() {
     let lines = lines::<4>();
-    let machines = ensemble(&lines[..3]);
+    // The command waits for a session timeout before it turns to another member.
+    let settings = [&lines[..3], &["maxSessionTimeout=1500".to_owned()]].concat();
+    let machines = [1, 2, 3].map(|id| Machine::start(id, &settings));
+    shell_ok(&machines[1].address(), &["--wait", "ls", "/"]);
     let (new, (code, _, stderr)) = thread::scope(|scope| {
         let adding = scope.spawn(|| machines[0].members(&["add", &lines[3]]));
         while !adding.is_finished() && machines[1].list().len() < 4 {

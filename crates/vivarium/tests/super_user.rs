@@ -38,6 +38,7 @@ impl TlsServer {
         }
         let config = home.standalone(&format!(
             "admin.serverPort=0\nadmin.forceHttps=true\npreAllocSize=64\n\
+             tickTime=100\nmaxSessionTimeout=10000\n\
              ssl.quorum.keyStore.location={dir}/quorum/127.0.0.1.pem\n\
              ssl.quorum.trustStore.location={dir}/quorum/authority.pem\n\
              X509AuthenticationProvider.superUser=CN=admin\nsasl.usersFile={dir}/users\nsuperUser=root\n\

@@ -23,7 +23,7 @@ fn start(id: usize, ports: [u16; 9], certificates: &Path) -> (Process, TestDir) 
 }
 
 #[test]
-fn one_address_shows_the_whole_ensemble_and_evicts_a_session_anywhere() {
+fn one_address_shows_the_ensemble_evicts_a_session_and_reports_a_lost_quorum() {
     let (ports, certificates) = (free_ports::<9>(), TestDir::new());
     let directory = certificates.path().display().to_string();
     assert_eq!(run(&["certs", &directory, "127.0.0.1"]).0, Some(0));
@@ -77,6 +77,9 @@ fn one_address_shows_the_whole_ensemble_and_evicts_a_session_anywhere() {
     victim.wait_for_log("the session has expired");
     assert!(ask(&evict).2.contains("does not exist"));
 
+    let watching = ["top", "-s", &first, "--ca", &authority, "--json"];
+    let mut top = Process::start(&[&watching[..], &["--timeout", "3s"], &SUPER].concat());
+    top.wait_for_stdout("{");
     servers[1].0.kill();
     servers[2].0.kill();
     servers[0].0.wait_for_log("has not served clients");
@@ -92,21 +95,5 @@ fn one_address_shows_the_whole_ensemble_and_evicts_a_session_anywhere() {
             .unwrap()
             .contains("has had no leader for")
     );
-}
-
-#[test]
-fn top_gives_up_when_the_quorum_is_lost() {
-    let (ports, certificates) = (free_ports::<9>(), TestDir::new());
-    let directory = certificates.path().display().to_string();
-    assert_eq!(run(&["certs", &directory, "127.0.0.1"]).0, Some(0));
-    let mut servers = [1, 2, 3].map(|id| start(id, ports, certificates.path()));
-    servers[0].0.wait_for_log("serves clients");
-    let address = format!("127.0.0.1:{}", ports[0]);
-    let authority = format!("{directory}/authority.pem");
-    let watching = ["top", "-s", &address, "--ca", &authority, "--json"];
-    let mut top = Process::start(&[&watching[..], &["--timeout", "3s"], &SUPER].concat());
-    top.wait_for_stdout("{");
-    servers[1].0.kill();
-    servers[2].0.kill();
     top.wait_for_log("cannot read the load: no response within");
 }
