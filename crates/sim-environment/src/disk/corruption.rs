@@ -10,6 +10,9 @@ use zk_types::{Record, ServerId, Zxid};
 /// How many places are tried for a corruption that recovery can detect.
 const CORRUPTION_ATTEMPTS: u32 = 8;
 
+/// Where a copy in a metadata file has its version.
+const VERSION_OFFSET: usize = 8;
+
 impl SimDisk {
     /// The stray file that is named like a snapshot.
     pub const STRAY_SNAPSHOT: &str = "snapshot.0000000100000001-000000000000000f";
@@ -114,9 +117,15 @@ impl SimDisk {
         }
         // This bit of the version is always clear. Flipping it would undo an earlier loss.
         self.change(&file, |bytes| {
-            let versions = bytes.iter_mut().skip(8).step_by(4096);
+            let versions = bytes.iter_mut().skip(VERSION_OFFSET).step_by(4096);
             versions.for_each(|byte| *byte |= 1);
         });
+    }
+
+    /// Whether a metadata file is long enough for [`SimDisk::lose_copies`] to change it.
+    pub fn has_start_of_a_copy(&self, name: &str) -> bool {
+        let bytes = self.durable_file(&metadata_file(name));
+        bytes.is_some_and(|it| it.len() > VERSION_OFFSET)
     }
 
     /// Whether a metadata file durably holds two equal copies.

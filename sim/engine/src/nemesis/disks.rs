@@ -515,7 +515,10 @@ fn apply_after_crash(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> HealA
         Fault::LoseSegment { .. } => disk.lose(&oracles.proven_segment(server)?),
         Fault::LosePromise { .. } => {
             disk.lose_copies("promise");
-            oracles.on_promise_lost(server);
+            // A mistake may have left no copy to corrupt, and its undo then returns the true promise.
+            if disk.has_start_of_a_copy("promise") {
+                oracles.on_promise_lost(server);
+            }
         }
         Fault::CorruptCopy { ref file, copy, .. } => {
             disk.flip_bit(&metadata_file(file), copy * 4096 + 20, 1);
