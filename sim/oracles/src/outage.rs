@@ -10,6 +10,7 @@ use sim_environment::Micros;
 use sim_script::fault::{CrashKind, Family, Fault, Partition};
 use sim_script::names::server_name;
 use sim_script::settings::Settings;
+use sim_script::settings::deployment::Layout;
 use zab_core::Role;
 use zk_types::Epoch;
 
@@ -55,7 +56,12 @@ impl Outages {
             2 * (settings.net.latency_max + settings.input_cost.1 * settings.batch_max);
         let is_bounded =
             settings.kerberos_delay == 0 && settings.migration.is_none() && !settings.has_load();
-        let election_time = VOTING + ROUND_TRIPS * round_trip + SYNCS * settings.disk.sync.1;
+        let mut election_time = VOTING + ROUND_TRIPS * round_trip + SYNCS * settings.disk.sync.1;
+        // The first dial of each candidate's quorum port goes to the network that is down.
+        if settings.deployment.layout == Layout::TwoNetworks {
+            let candidates = settings.servers as u64 - 1;
+            election_time += candidates * (settings.tick.max(DIAL_TIMEOUT) + VOTING);
+        }
         Outages {
             timeout: (settings.failover_timeout).unwrap_or(settings.longest_sync_timeout()),
             election_time: is_bounded.then_some(election_time),
