@@ -191,6 +191,29 @@ fn a_stale_file_does_not_undo_a_reconfiguration() {
 }
 
 #[test]
+fn an_edit_of_a_rewritten_file_that_lags_behind_the_log_is_kept() {
+    let first = list(&["a", "b", "c"], 0);
+    let (edited, log) = (list(&["a", "y", "c"], 7), list(&["a", "b", "c", "d"], 8));
+    let server = Server::start(&first, &first)
+        .serving(&first)
+        .restart(&edited, &log);
+    assert_eq!(server.hosts_of(2), ["y", "b"]);
+    let servers = [ServerId(2)].into();
+    assert!(server.reported(&Notice::AddressesEdited { servers }));
+}
+
+#[test]
+fn a_file_that_was_put_back_or_is_ahead_of_the_log_has_no_edit() {
+    let log = list(&["a", "y", "c"], 7);
+    for version in [0, 5, 8] {
+        let server = Server::start(&log, &log)
+            .serving(&log)
+            .restart(&list(&["a", "b", "c"], version), &log);
+        assert_eq!(server.hosts_of(2), ["y", "b"], "{version}");
+    }
+}
+
+#[test]
 fn an_edit_lasts_until_a_reconfiguration_gives_that_server_another_address() {
     let log = list(&["a", "b", "c"], 7);
     let mut server = Server::start(&list(&["a", "y", "c"], 7), &log).serving(&log);
@@ -615,7 +638,7 @@ fn the_protocol_learns_whether_a_peer_has_dialled_this_server() {
 #[cfg(mutants)]
 #[test]
 fn mutants_that_simulated_runs_seldom_reach_are_killed() {
-    let tests: [(&str, fn()); 8] = [
+    let tests: [(&str, fn()); 9] = [
         (
             "member-file-never-written",
             the_file_of_a_former_sole_voter_names_the_new_voters,
@@ -639,6 +662,10 @@ fn mutants_that_simulated_runs_seldom_reach_are_killed() {
         (
             "stale-address-taken-for-an-edit",
             a_stale_file_does_not_undo_a_reconfiguration,
+        ),
+        (
+            "edit-of-a-lagging-file-is-lost",
+            an_edit_of_a_rewritten_file_that_lags_behind_the_log_is_kept,
         ),
         (
             "new-voter-not-called-back",

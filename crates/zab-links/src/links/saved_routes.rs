@@ -104,6 +104,8 @@ impl Routes {
             mutant!("stale-address-taken-for-an-edit", has_changed = true);
             let is_edit = if has_changed {
                 is_same_file
+                    || !is_from_log
+                        && logged.is_some_and(|it| self.is_new_host(entry, &saved.file, it))
             } else {
                 saved.edits.iter().any(|edit| edit.entry == entry)
             };
@@ -111,6 +113,21 @@ impl Routes {
                 self.edits.insert(entry);
             }
         }
+    }
+
+    /// Whether the operator has changed a host in a file that the server has rewritten since its
+    /// last start, and that lags behind the log. The server writes only hosts from its log, and that
+    /// still has the host of the `last` start.
+    ///
+    /// The order of the versions excludes an old file that was put back, whose stale host would undo
+    /// a reconfiguration, and a log that damage has cut back.
+    fn is_new_host(&self, entry: Entry, last: &Membership, logged: &Membership) -> bool {
+        mutant!("edit-of-a-lagging-file-is-lost", return false);
+        last.version() < self.file.version()
+            && self.file.version() < logged.version()
+            && entry.part == Part::Peer
+            && entry.of(logged) == entry.of(last)
+            && self.has_other_host(logged, entry.server)
     }
 }
 

@@ -130,26 +130,6 @@ impl Ensemble {
         }
     }
 
-    /// A server can take an edit of a peer's line for a stale line, and replace it. If that server
-    /// then moves too, it looks like a copy to itself (ADR 0017), and asks for the line to be checked.
-    pub(crate) fn repeat_edits_if_advised(&mut self, env: &mut Environment) {
-        if self.leader().is_some() || env.settings.deployment.layout != Layout::Move {
-            return;
-        }
-        let all = (0..self.hosts.len()).map(|server| env.net.location(server));
-        let moved = Vec::from_iter(all.filter(|it| it.site > 0));
-        for &Location { server, .. } in &moved {
-            for &peer in &moved {
-                let host = &mut self.hosts[server];
-                let asks = |replica| doubts_address(replica, id(peer.server));
-                if host.replica().is_some_and(asks) && host.repeat_edit(peer) {
-                    env.count("operator: address corrected as advised");
-                    self.restart(server, env);
-                }
-            }
-        }
-    }
-
     /// A leader announces new ports only to members. If a non-member knows only old ones, and says
     /// so, the operator corrects its file.
     pub(crate) fn correct_ports_of_non_members(&mut self, env: &mut Environment) {

@@ -108,16 +108,6 @@ impl Host {
         }
     }
 
-    /// Writes an address into the config file again, if the operator has done so before. Returns
-    /// whether the server had replaced it.
-    pub(crate) fn repeat_edit(&mut self, location: Location) -> bool {
-        let before = self.members.clone();
-        if self.files.sites[location.server] == location.site {
-            self.correct_lines(&[location]);
-        }
-        self.members != before
-    }
-
     /// The operator copies the ports of `members` into the config file. Returns whether that
     /// changed it.
     pub(crate) fn correct_ports(&mut self, members: &Membership) -> bool {

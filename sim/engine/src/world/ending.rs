@@ -106,7 +106,6 @@ impl World {
             self.ensemble.list_members_if_advised(&mut self.env);
             self.ensemble.name_wildcard_leader(&mut self.env);
             self.ensemble.list_moved_servers_if_advised(&mut self.env);
-            self.ensemble.repeat_edits_if_advised(&mut self.env);
             self.ensemble.correct_ports_of_non_members(&mut self.env);
         }
         let are_all_members = self.add_waiting_servers()?;
