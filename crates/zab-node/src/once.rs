@@ -45,7 +45,7 @@ struct Table<R> {
 #[derive(PartialEq, Serialize, Deserialize)]
 struct Latest<R> {
     number: u64,
-    /// `None` before the first call, or if a migration has dropped it.
+    /// `None` before the first call, or if a snapshot has dropped it.
     reply: Option<R>,
     used: u64,
 }
@@ -69,7 +69,7 @@ pub enum Reply<R> {
     /// The command was applied, now or at an earlier try, with this reply.
     Applied(R),
     /// The command was not applied now, and never will be. Whether an earlier try was is unknown:
-    /// the client was forgotten, or has made a later call. Register again.
+    /// the client or its reply was forgotten, or it has made a later call. Register again.
     Forgotten,
 }
 
@@ -186,7 +186,18 @@ impl<M: StateMachine<Reply: Clone + Serialize + DeserializeOwned>> StateMachine 
 
 impl<M: StateMachine<Reply: Serialize + DeserializeOwned>> Snapshot for Once<M> {
     fn save(&self) -> Box<dyn Iterator<Item = Vec<u8>> + Send> {
-        Box::new(self.table.save().chain(self.machine.save()))
+        // The digest leaves the replies out, so the node's own check of a snapshot misses one that
+        // would come back as another. A retry must not get that.
+        let pieces = Vec::from_iter(self.table.save());
+        let mut copy = Table::<M::Reply>::default();
+        let is_faithful = pieces.iter().all(|piece| copy.restore(piece).is_ok())
+            && (copy.state_digest().zip(self.table.state_digest()))
+                .is_some_and(|(copy, original)| copy.has_contents_of(&original));
+        let table = match is_faithful {
+            true => pieces,
+            false => self.table.without_replies::<()>().save().collect(),
+        };
+        Box::new(table.into_iter().chain(self.machine.save()))
     }
 
     fn restore(&mut self, piece: &[u8]) -> Result<(), Box<dyn Error>> {

@@ -182,3 +182,27 @@ fn a_migration_forgets_replies_of_another_type_and_applies_nothing_twice() {
     assert_eq!(apply(&mut new, retry), Reply::Forgotten);
     assert_eq!(apply(&mut new, client.call(())), Reply::Applied('\u{2}'));
 }
+
+#[test]
+fn a_reply_that_a_snapshot_would_change_is_forgotten() {
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+    #[serde(untagged)]
+    enum Ambiguous {
+        Granted(u8),
+        HeldBy(u8),
+    }
+
+    impl From<u8> for Ambiguous {
+        fn from(count: u8) -> Ambiguous {
+            Ambiguous::HeldBy(count)
+        }
+    }
+
+    let mut state = Once::<Counter<Ambiguous>>::default();
+    let mut client = apply(&mut state, Command::Register).registered().unwrap();
+    let call = client.call(());
+    apply(&mut state, call.clone());
+    let mut copy = Once::<Counter<Ambiguous>>::default();
+    state.save().for_each(|it| copy.restore(&it).unwrap());
+    assert_eq!(apply(&mut copy, call), Reply::Forgotten);
+}
