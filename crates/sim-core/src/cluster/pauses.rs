@@ -1,5 +1,5 @@
-//! Charges simulated time for saving, hashing and restoring a state. A node's messages leave only
-//! after such a pause, as they do in a real shell.
+//! Charges simulated time for saving, hashing and restoring a state. A node's messages and writes
+//! leave only after such a pause, as they do in a real shell.
 
 use super::Cluster;
 use super::oracle::{Check, Checkable};
@@ -63,13 +63,13 @@ impl Pause {
         self.until = self.until.max(now) + calls.map(|(count, time)| count * time).sum::<Micros>();
     }
 
-    /// Returns the output, unless it is for the network and has to wait.
+    /// Returns the output, unless it is for the network or the disk, and has to wait.
     pub(super) fn pass(&mut self, now: Micros, output: Output<usize>) -> Option<Output<usize>> {
-        let is_for_network = matches!(
+        let leaves_process = matches!(
             output,
-            Output::Dial { .. } | Output::Send { .. } | Output::Close { .. }
+            Output::Dial { .. } | Output::Send { .. } | Output::Close { .. } | Output::Disk(_)
         );
-        if now < self.until && is_for_network {
+        if now < self.until && leaves_process {
             self.unsent.push(output);
             return None;
         }
