@@ -40,7 +40,7 @@ impl<M: Checkable> Cluster<M> {
         let last_lost = (host.lost_commands).and_then(|count| self.oracle.history[..count].last());
         if let (Some(running), Some(lost)) = (host.get(), last_lost)
             && running.summary().standing == Standing::Member
-            && running.summary().last >= lost.context.zxid
+            && running.summary().last >= lost.logged_by
         {
             host.lost_commands = None;
         }

@@ -72,3 +72,21 @@ fn the_checks_catch_a_partial_state_after_a_loss_of_files() {
         "{report}"
     );
 }
+
+#[test]
+fn a_log_whose_last_commands_share_a_record_counts_as_recovered() {
+    let mut cluster = Cluster::<Tickets>::new(0, 3);
+    let leader = cluster.leader().unwrap();
+    let node = (leader + 1) % 3;
+    buy(&mut cluster, leader);
+    (0..5).for_each(|_| _ = cluster.submit_once(leader, Buy));
+    cluster.run_for(ms(50));
+    let last = cluster.hosts[node].get().unwrap().summary().last;
+    assert!(last < cluster.oracle.history[5].context.zxid);
+    cluster.inflict(Fault::Crash(node));
+    cluster.inflict(Fault::Isolate(node));
+    cluster.on_files_lost(node);
+    cluster.inflict(Fault::Restart(node));
+    cluster.run_for(ms(50));
+    assert_eq!(sold(&mut cluster, node), Some(1));
+}
