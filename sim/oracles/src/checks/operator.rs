@@ -62,6 +62,7 @@ impl Oracles {
     /// ever changed.
     pub fn on_refound(&mut self, server: usize) -> Option<&Membership> {
         self.durability.quorums.is_refounded = true;
+        self.durability.before_recovery(server);
         self.write_file(server)
     }
 }
