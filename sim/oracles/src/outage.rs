@@ -36,6 +36,8 @@ pub(crate) struct Outages {
     disturbed_until: Micros,
     /// By server: the epoch in which it serves.
     epochs: Vec<Option<Epoch>>,
+    /// The servers that have started, and when the first did.
+    started: Option<(Servers, Micros)>,
     leader: Option<usize>,
     current: Option<Outage>,
 }
@@ -70,6 +72,7 @@ impl Outages {
             spikes: 0,
             disturbed_until: 0,
             epochs: vec![None; settings.servers],
+            started: None,
             leader: None,
             current: None,
         }
@@ -99,6 +102,18 @@ impl Outages {
             outage.deadline += new * self.spike_max;
         } else if new > 0 {
             self.disturbed_until = self.disturbed_until.max(now + self.spike_max);
+        }
+    }
+
+    /// A machine that starts late is like one that returns after a fault: the dials that it has
+    /// missed back off.
+    fn note_start(&mut self, server: usize, now: Micros) {
+        let (started, first) = self.started.get_or_insert((0, now));
+        if *started & bit(server) == 0 {
+            *started |= bit(server);
+            let absence = now - *first;
+            let until = now + absence + absence.min(DIAL_TIMEOUT);
+            self.disturbed_until = self.disturbed_until.max(until);
         }
     }
 
@@ -143,6 +158,7 @@ impl Outages {
         now: Micros,
         quorums: &QuorumModel,
     ) -> Result<(), Violation> {
+        self.note_start(server, now);
         if let Some(outage) = self.current
             && now > outage.deadline.min(outage.returns_at)
         {
