@@ -38,7 +38,6 @@ impl TlsServer {
         }
         let config = home.standalone(&format!(
             "admin.serverPort=0\nadmin.forceHttps=true\npreAllocSize=64\n\
-             tickTime=100\nmaxSessionTimeout=10000\n\
              ssl.quorum.keyStore.location={dir}/quorum/127.0.0.1.pem\n\
              ssl.quorum.trustStore.location={dir}/quorum/authority.pem\n\
              X509AuthenticationProvider.superUser=CN=admin\nsasl.usersFile={dir}/users\nsuperUser=root\n\
@@ -56,12 +55,14 @@ impl TlsServer {
     }
 
     /// Whether `backup` and `restore` succeed with these options, in which `HOME` is the test's
-    /// directory.
+    /// directory. The first backup is restored each time, because a new one needs an election.
     fn authorizes(&self, options: &str) -> [bool; 2] {
         let dir = self.home.path().display();
-        ["backup", "restore"].map(|command| {
+        let first = self.home.path().join("first");
+        let file = if first.exists() { "later" } else { "first" };
+        [("backup", file), ("restore", "first")].map(|(command, file)| {
             let line = format!(
-                "{command} -s {} --ca HOME/quorum/authority.pem {options} HOME/file",
+                "{command} -s {} --ca HOME/quorum/authority.pem {options} HOME/{file}",
                 self.admin
             );
             let line = line.replace("HOME", &dir.to_string());
