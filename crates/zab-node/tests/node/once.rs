@@ -188,13 +188,13 @@ fn a_reply_that_a_snapshot_would_change_is_forgotten() {
     #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
     #[serde(untagged)]
     enum Ambiguous {
-        Granted(u8),
-        HeldBy(u8),
+        Ratio(f64),
+        Count(u8),
     }
 
     impl From<u8> for Ambiguous {
         fn from(count: u8) -> Ambiguous {
-            Ambiguous::HeldBy(count)
+            Ambiguous::Count(count)
         }
     }
 
