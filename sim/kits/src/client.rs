@@ -166,7 +166,7 @@ fn run(seed: u64, work: Work, steps: &[Step]) {
         Work::Barriers => barriers::run(&mut workload, steps),
         Work::Acls => acls::run(&mut workload, steps),
         Work::Mirrors { has_local_sessions } => {
-            mirrors::run(&mut workload, has_local_sessions, steps)
+            mirrors::run(&mut workload, has_local_sessions, steps);
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::recovery::segments::{SegmentFile, Status};
 use crate::recovery::{Finding, RecoveryError};
 use crate::{Disk, File};
 use alloc::vec::Vec;
-use zk_types::{Zxid, mutant};
+use zk_types::mutant;
 
 impl<D: Disk> LogScanner<'_, '_, D> {
     /// Records a finding if the log ends in corruption or a torn write. Returns true for
@@ -37,7 +37,10 @@ impl<D: Disk> LogScanner<'_, '_, D> {
         });
         // If the corruption covers all later frames too, only the manifest shows what was durable.
         let durable_upto = self.log.manifest.durable_upto;
-        mutant!("manifest-durable-point-ignored", durable_upto = Zxid::ZERO);
+        mutant!(
+            "manifest-durable-point-ignored",
+            durable_upto = zk_types::Zxid::ZERO
+        );
         let ends_early = last.zxid < durable_upto.max(self.log.manifest.cut.zxid);
         let missing = self.report_missing(cursor.as_deref());
         let end = cursor.as_ref().map(|it| (it.segment, it.offset()));
