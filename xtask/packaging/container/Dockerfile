@@ -1,5 +1,5 @@
 # An image that takes the place of zookeeper or bitnami/zookeeper. From the root of the repository:
-#   docker build -f xtask/packaging/container/Dockerfile -t localhost/vivarium:0.2.0 .
+#   docker build -f xtask/packaging/container/Dockerfile -t localhost/vivarium:0.3.0 .
 # Debian 12, so that the binary also runs on hosts with its older glibc.
 FROM rust:1.100-bookworm AS build
 WORKDIR /source

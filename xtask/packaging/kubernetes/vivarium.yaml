@@ -2,7 +2,7 @@
 #
 # No image is published. Build one in the root of the repository, and load it into your cluster's nodes (`kind load
 # docker-image`, `minikube image load`), or push it to your registry and change `image` below:
-#   docker build -f xtask/packaging/container/Dockerfile -t localhost/vivarium:0.2.0 .
+#   docker build -f xtask/packaging/container/Dockerfile -t localhost/vivarium:0.3.0 .
 #   kubectl apply -f xtask/packaging/kubernetes/vivarium.yaml
 #
 # Change this only while all pods are ready: a rolling update can stop a second pod while one is down.
@@ -96,7 +96,7 @@ spec:
                   matchLabels: { app: vivarium }
       containers:
         - name: vivarium
-          image: localhost/vivarium:0.2.0
+          image: localhost/vivarium:0.3.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
