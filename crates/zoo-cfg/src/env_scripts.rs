@@ -2,7 +2,7 @@
 //! `zkServer.sh` and the container's entry point source these scripts, and a lost flag could turn
 //! authentication off.
 
-use crate::keys::{Class, Origin, find_key};
+use crate::keys::{Class, Origin, Reads, find_key, supported_key};
 use crate::settings::{Settings, Warning};
 use crate::spelling::{is_restricting_switch, is_security, means_off};
 use std::collections::BTreeMap;
@@ -59,7 +59,7 @@ impl UnreadFlags {
             let names = Vec::from_iter(names.map(|(name, _)| name.as_str()));
             (!names.is_empty()).then(|| {
                 format!(
-                    "{} is only read by zkServer.sh, so its flags {} have no effect; set the keys in {}, \
+                    "{} has not been sourced, so its flags {} have no effect; set the keys in {}, \
                      without `zookeeper.`, or put the flags in the SERVER_JVMFLAGS environment variable",
                     script.display(),
                     names.join(", "),
@@ -79,15 +79,31 @@ fn missing_flags(script: &str, settings: &Settings) -> BTreeMap<String, bool> {
             None => (name, Origin::BareProperty),
         };
         find_key(key).filter(|it| it.class == Class::Works && it.origin == origin)?;
-        // An empty value may continue in quotes.
-        let is_off = is_restricting_switch(key) && !value.is_empty() && means_off(value);
-        let is_missing = settings.get(key).is_none();
-        is_missing.then(|| (name.to_owned(), is_security(key) && !is_off))
+        let is_security = is_security(key) && !is_idle_switch(key, value);
+        (!is_set(settings, key, value)).then(|| (name.to_owned(), is_security))
     });
     // If a flag is in two branches, the one that restricts access counts.
     let mut missing = Vec::from_iter(missing);
     missing.sort();
     missing.into_iter().collect()
+}
+
+fn is_set(settings: &Settings, key: &str, value: &str) -> bool {
+    // A provider's suffix is arbitrary.
+    const PROVIDER: &str = "authProvider.";
+    let mut classes = settings.with_prefix(PROVIDER).map(|(_, class, _)| class);
+    settings.get(key).is_some()
+        || key.starts_with(PROVIDER) && !value.is_empty() && classes.any(|it| it == value)
+}
+
+/// Whether the flag sets a switch to its default, or turns a restriction off.
+fn is_idle_switch(key: &str, value: &str) -> bool {
+    let switch = supported_key(key).filter(|it| matches!(it.reads, Reads::True | Reads::Yes));
+    let default = switch.map(|it| it.default);
+    // An empty value may continue in quotes.
+    let is_off = !value.is_empty() && means_off(value);
+    default == Some(value)
+        || is_off && (is_restricting_switch(key) || default.is_some_and(means_off))
 }
 
 /// The words of a script, except for comments and for what only `CLIENT_JVMFLAGS` gets.
@@ -97,7 +113,8 @@ fn server_words(script: &str) -> impl Iterator<Item = &str> {
     for line in script.lines() {
         let line = line.split([' ', '\t', '"', '\'', '(', ')', ';', '\\']);
         for mut word in line.take_while(|it| !it.starts_with('#')) {
-            if let Some((name, value)) = word.split_once('=').filter(|_| !word.starts_with('-')) {
+            let assignment = word.split_once('=');
+            if let Some((name, value)) = assignment.filter(|(name, _)| !name.contains(['-', '.'])) {
                 (variable, word) = (name.trim_end_matches('+'), value);
             }
             words.push((variable, word));
@@ -166,6 +183,29 @@ mod tests {
     }
 
     #[test]
+    fn a_lost_flag_that_would_change_nothing_is_not_refused() {
+        const PROVIDER: &str = "org.apache.zookeeper.server.auth.X509AuthenticationProvider";
+        let is_refused = |flag: &str, keys: &str| {
+            let script = format!("JVMFLAGS=-Dzookeeper.{flag}");
+            outcome(&script, keys, &[]).0.is_some()
+        };
+        for (key, as_default, changed) in [
+            ("skipACL", "no", "yes"),
+            ("skipACL", "false", "$SKIP"),
+            ("client.portUnification", "false", "true"),
+            ("kerberos.removeHostFromPrincipal", "false", "\"true\""),
+            ("DigestAuthenticationProvider.enabled", "true", "false"),
+            ("fips-mode", "true", "$FIPS"),
+        ] {
+            assert!(!is_refused(&format!("{key}={as_default}"), ""), "{key}");
+            assert!(is_refused(&format!("{key}={changed}"), ""), "{key}");
+        }
+        let flag = format!("authProvider.1={PROVIDER}");
+        assert!(!is_refused(&flag, &format!("authProvider.x={PROVIDER}")));
+        assert!(is_refused(&flag, "authProvider.x="));
+    }
+
+    #[test]
     fn other_flags_only_warn_and_those_of_clients_do_not_count() {
         for (script, warns) in [
             ("JVMFLAGS='-Xmx1g -Djute.maxbuffer=9'".to_owned(), true),
@@ -177,6 +217,10 @@ mod tests {
             (format!("export CLIENT_JVMFLAGS=\"-Xmx1g\n{SASL}\""), false),
             (
                 format!("AUTH={SASL}\nCLIENT_JVMFLAGS=\"$CLIENT_JVMFLAGS ${{AUTH}}\""),
+                false,
+            ),
+            (
+                format!("CLIENT_JVMFLAGS=\"$(grep ssl.crl= zoo.cfg) {SASL}\""),
                 false,
             ),
             (
