@@ -3,7 +3,7 @@
 
 use super::settings::{Settings, Warning};
 use std::net::IpAddr;
-use zk_types::is_wildcard_host;
+use zk_types::{Member, is_wildcard_host};
 
 pub(crate) const LOOPBACK: &str = "127.0.0.1";
 
@@ -55,6 +55,25 @@ pub(crate) fn empty_host_warnings(settings: &Settings) -> impl Iterator<Item = W
     })
 }
 
+/// A warning for each port that this server's line opens to all, but that a key keeps on loopback.
+/// A reconfiguration sets that key even for `0.0.0.0`, because that is also how the log stores
+/// a line without a host.
+pub(crate) fn kept_host_warnings(settings: &Settings, own: &Member) -> Vec<Warning> {
+    let ports = [
+        ("clientPortAddress", &own.client),
+        ("secureClientPortAddress", &own.secure_client),
+    ];
+    let warnings = ports.into_iter().filter_map(|(key, listed)| {
+        let port = listed.as_ref().filter(|it| is_wildcard_host(&it.host))?.port;
+        let host = settings.value(key).filter(|it| is_loopback(it))?;
+        Some(Warning::actionable(format!(
+            "{key} keeps port {port} on {host}, although this server's server.N line stands for all \
+             addresses; delete the key to open the port, or name that host in the line"
+        )))
+    });
+    warnings.collect()
+}
+
 pub(crate) fn empty_host_warning(subject: &str) -> Warning {
     Warning::actionable(format!(
         "{subject} is empty, which means loopback ({LOOPBACK}); to accept connections from other \
@@ -101,6 +120,22 @@ mod tests {
         assert_eq!(build(file).unwrap().0.client_host.unwrap(), LOOPBACK);
         let error = build(&format!("{file}clientPort=9\n")).unwrap_err();
         assert!(error.to_string().contains("but 0.0.0.0:9"), "{error}");
+    }
+
+    #[test]
+    fn a_key_that_keeps_a_listed_port_on_loopback_is_named_at_each_start() {
+        let warns = |lines: &str| {
+            let (_, warnings) = build(&format!("dataDir=/d\n{lines}\n")).unwrap();
+            (warnings.iter()).any(|it| it.matters && it.text.contains("PortAddress keeps"))
+        };
+        assert!(warns(
+            "clientPortAddress=localhost\nserver.1=a:1:2;0.0.0.0:9"
+        ));
+        assert!(warns(
+            "secureClientPort=8\nsecureClientPortAddress=::1\nserver.1=a:1:2;9;8"
+        ));
+        assert!(!warns("clientPortAddress=localhost\nclientPort=9"));
+        assert!(!warns("server.1=a:1:2;localhost:9"));
     }
 
     #[test]

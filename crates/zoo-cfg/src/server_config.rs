@@ -5,7 +5,8 @@ use crate::files::password_path_warnings;
 use crate::library::broken_rule;
 use crate::limits::limits;
 use crate::listen_host::{
-    empty_host_warning, empty_host_warnings, has_empty_host, listed_host, listen_host,
+    empty_host_warning, empty_host_warnings, has_empty_host, kept_host_warnings, listed_host,
+    listen_host,
 };
 use crate::members::{ensemble_or_none, my_id, server_lines};
 use crate::secure_port::secure_address;
@@ -101,6 +102,9 @@ impl ServerConfig {
         };
         let own = listed.iter().find(|line| line.id == me);
         let (client_host, client_port) = client_address(settings, own)?;
+        if let Some(own) = entries.iter().find(|entry| entry.line.id == me) {
+            warnings.extend(kept_host_warnings(settings, &own.member));
+        }
         let mut replica = replica_config(settings, read, me, &servers, &mut warnings)?;
         let voters = servers
             .iter()
