@@ -4,7 +4,7 @@ use crate::network::Mixed;
 use crate::versions::{WIDE, with_old_nodes};
 use serde::{Deserialize, Serialize};
 use zab_node::RequestError::InvalidCommand;
-use zab_node::{Notice, StateMachine};
+use zab_node::{Input, Notice, RequestId, StateMachine};
 
 #[derive(Serialize, Deserialize)]
 enum OldCommand {
@@ -47,6 +47,11 @@ impl StateMachine for New {
     type Reply = ();
 
     fn apply(&mut self, _: NewCommand) {}
+}
+
+fn submit(id: u64, command: NewCommand) -> Input<'static, NewCommand> {
+    let id = RequestId(id);
+    Input::SubmitOnce { id, command }
 }
 
 /// Replaces a node of a serving cluster by the old version.
@@ -118,6 +123,24 @@ fn a_silent_voter_delays_a_first_command_by_one_tick() {
     network.run_for(2);
     network.write(3, [2]);
     assert_eq!(network.state(3), [1, 2]);
+}
+
+#[test]
+fn a_silent_voter_delays_no_further_trial_until_it_has_answered() {
+    let (mut network, _) = Mixed::<New, Old>::serving(|_| ());
+    roll_back(&mut network, 1);
+    network.deaf.insert(1);
+    network.give(3, submit(1, put(true, None)));
+    network.give(3, submit(2, put(false, None)));
+    network.run_for(510);
+    assert_eq!([&network.answers[&1], &network.answers[&2]], [&Ok(()); 2]);
+
+    network.deaf.clear();
+    network.run_for(1_000);
+    network.deaf.insert(1);
+    network.give(3, submit(3, NewCommand::Clear));
+    network.run_for(499);
+    assert_eq!(network.answers.get(&3), None);
 }
 
 #[test]

@@ -64,7 +64,8 @@ pub(super) fn check<T: Serialize + DeserializeOwned>(
             {
                 return Err(Error::other(format_args!(
                     "unknown field `{old}` is empty, but the missing field `{new}` has another default; if it was \
-                     renamed, keep its stored name with `#[serde(rename = \"{old}\")]`"
+                     renamed, keep its stored name with `#[serde(rename = \"{old}\")]`; if it was \
+                     removed, raise `StateMachine::VERSION`, and read it in `migrate`"
                 )));
             }
         }
