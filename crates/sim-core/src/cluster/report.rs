@@ -163,7 +163,7 @@ impl<M: StateMachine> Cluster<M> {
         let why = if self.tasks.as_ref()?.added_at == self.environment.now() {
             "no simulated time passed after a task was spawned, so it never ran. Call `settle` or \
              `run_for` after the last `spawn`"
-        } else if !self.are_idle_from(self.hosts.len()) {
+        } else if self.has_unfinished_client() {
             "a task of `spawn` had not returned, so its last assertions never ran. Call `settle`, or \
              `end_tasks` if it need not finish"
         } else {

@@ -44,6 +44,19 @@ fn a_task_that_has_not_returned_fails_unless_it_was_ended() {
 }
 
 #[test]
+fn a_helper_may_outlast_the_task_of_block_on_but_not_that_of_spawn() {
+    let start_helper = async |_| zab_driver::runtime::spawn(std::future::pending::<()>());
+    Cluster::<Tickets>::new(1, 1).block_on(start_helper);
+    let message = failure(|| {
+        let mut cluster = Cluster::<Tickets>::new(1, 1);
+        cluster.block_on(async |_| ());
+        cluster.spawn(start_helper);
+        cluster.run_for(ms(10));
+    });
+    assert!(message.contains("had not returned"), "{message}");
+}
+
+#[test]
 fn a_command_that_was_refused_or_given_up_needs_no_time() {
     let mut cluster = Cluster::<Tickets>::new(1, 3);
     cluster.inflict(Fault::Crash(0));
