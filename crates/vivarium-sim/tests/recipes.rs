@@ -1,13 +1,13 @@
 //! With their defaults, the recipes give no wrong result in silence.
 
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use std::assert_matches;
 use std::time::Duration;
 use vivarium_client::recipes::{
     Barrier, CachedTree, Counter, Discovery, DoubleBarrier, Election, Group, Instance, Lock, Queue,
     ReadWriteLock, Semaphore, Transaction,
 };
-use vivarium_client::runtime::{sleep, timeout};
+use vivarium_client::runtime::{now, sleep, timeout};
 use vivarium_client::{
     Acl, Client, ClientError, ConnectSettings, CreateMode, ErrorCode, Perms, RecipeError, ZnodePath,
 };
@@ -122,6 +122,44 @@ fn a_put_whose_reply_is_lost_queues_one_item_and_leaves_no_marker() {
             assert_eq!(client.subtree("/q").await.unwrap(), expected);
         });
     }
+}
+
+#[test]
+fn concurrent_calls_share_their_reads_of_the_acl() {
+    begin(async |servers| {
+        let queue = Queue::new(&connect(&servers), "/q");
+        queue.put(b"").await.unwrap();
+        let time_of = async |calls| {
+            let began = now();
+            let puts = join_all((0..calls).map(async |_| queue.clone().put(b"").await));
+            assert!(puts.await.iter().all(Result::is_ok));
+            now() - began
+        };
+        let (one, many) = (time_of(1).await, time_of(200).await);
+        assert!(many < 10 * one, "{many:?} against {one:?}");
+    });
+}
+
+#[test]
+fn a_call_shares_no_read_of_the_acl_that_began_before_it() {
+    begin(async |servers| {
+        let (client, closed) = (ann(&servers).await, [own(Perms::ALL)]);
+        let queue = Queue::new(&client, "/q");
+        queue.put(b"").await.unwrap();
+        let close_and_put = async {
+            // The other put's read goes first.
+            sleep(Duration::from_micros(1)).await;
+            join(
+                client.set_acl("/q/entries", &closed, None),
+                queue.put(b"secret"),
+            )
+            .await
+        };
+        let (first, (set, second)) = join(queue.put(b""), close_and_put).await;
+        assert!(first.is_ok() && set.is_ok() && second.is_ok());
+        let secret = acl_of(&client, "/q/entries/entry-100-0000000002").await;
+        assert_eq!(secret, acl_of(&client, "/q/entries").await);
+    });
 }
 
 #[test]
