@@ -59,12 +59,15 @@ pub(crate) fn empty_host_warnings(settings: &Settings) -> impl Iterator<Item = W
 /// A reconfiguration sets that key even for `0.0.0.0`, because that is also how the log stores
 /// a line without a host.
 pub(crate) fn kept_host_warnings(settings: &Settings, own: &Member) -> Vec<Warning> {
-    let ports = [
-        ("clientPortAddress", &own.client),
-        ("secureClientPortAddress", &own.secure_client),
-    ];
-    let warnings = ports.into_iter().filter_map(|(key, listed)| {
-        let port = listed.as_ref().filter(|it| is_wildcard_host(&it.host))?.port;
+    let listed = own.client.iter().chain(&own.secure_client);
+    let ports = listed
+        .filter(|it| is_wildcard_host(&it.host))
+        .map(|it| it.port);
+    let warnings = ports.filter_map(|port| {
+        let key = match settings.number("secureClientPort") == Some(port.into()) {
+            true => "secureClientPortAddress",
+            false => "clientPortAddress",
+        };
         let host = settings.value(key).filter(|it| is_loopback(it))?;
         Some(Warning::actionable(format!(
             "{key} keeps port {port} on {host}, although this server's server.N line stands for all \
@@ -136,6 +139,9 @@ mod tests {
         ));
         assert!(!warns("clientPortAddress=localhost\nclientPort=9"));
         assert!(!warns("server.1=a:1:2;localhost:9"));
+        let only_tls = "secureClientPort=9\nserver.1=a:1:2;9";
+        assert!(warns(&format!("{only_tls}\nsecureClientPortAddress=::1")));
+        assert!(!warns(&format!("{only_tls}\nclientPortAddress=::1")));
     }
 
     #[test]
