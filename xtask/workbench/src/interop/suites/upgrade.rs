@@ -1,6 +1,6 @@
 //! Upgrades three servers from each release to this build, while clients write.
 //!
-//! From the latest release, the upgrade is rolling: each version leads the other at some point, and
+//! From 0.2.0 on, the upgrade is rolling: each version leads the other at some point, and
 //! readmits a server of the other whose disk was replaced.
 //! From an older release, all servers stop.
 
@@ -19,7 +19,7 @@ use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
-const LATEST_RELEASE: &str = "87a0b231";
+const ROLLING_RELEASES: &[&str] = &["87a0b231"];
 const OLDER_RELEASES: [&str; 13] = [
     "04d516c", "7a031db", "9446534", "a51200a", "7f4588a", "e091ef6", "c1974b0", "d49519f",
     "34c287c", "f300317", "369d217", "f7dfbba", "2780dfb",
@@ -45,9 +45,12 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
         let released = std::path::absolute(path)?;
         return upgrade_from(released, "RELEASED", Rollout::one_at_a_time, report);
     }
-    for commit in OLDER_RELEASES.into_iter().chain([LATEST_RELEASE]) {
+    for commit in OLDER_RELEASES
+        .into_iter()
+        .chain(ROLLING_RELEASES.iter().copied())
+    {
         match build_release(commit)? {
-            Some(released) if commit == LATEST_RELEASE => {
+            Some(released) if ROLLING_RELEASES.contains(&commit) => {
                 upgrade_from(released, commit, Rollout::one_at_a_time, report)?;
             }
             Some(released) => upgrade_from(released, commit, Rollout::all_at_once, report)?,
