@@ -72,6 +72,10 @@ async fn measure(role: &str, in_flight: u32, commands: u32, directory: &Path) ->
     submit(&node, 1_000, 200).await?;
 
     let (each, cpu_before) = (commands.div_ceil(in_flight), total_cpu_time(&mut peers)?);
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "the benchmark measures real time"
+    )]
     let began = Instant::now();
     submit(&node, in_flight, each).await?;
     let (took, cpu) = (began.elapsed(), total_cpu_time(&mut peers)? - cpu_before);
