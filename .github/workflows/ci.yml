@@ -161,7 +161,7 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: cargo install --locked cargo-semver-checks@0.52.0
       # This lists the breaks for the changelog. They are no failure.
-      - run: cargo semver-checks --baseline-rev 87a0b231 --release-type minor
+      - run: cargo semver-checks --baseline-rev e96643db --release-type minor
         continue-on-error: true
 
   deny:

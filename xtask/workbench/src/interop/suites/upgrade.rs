@@ -19,7 +19,7 @@ use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
-const ROLLING_RELEASES: &[&str] = &["87a0b231"];
+const ROLLING_RELEASES: &[&str] = &["87a0b231", "e96643db"];
 const OLDER_RELEASES: [&str; 13] = [
     "04d516c", "7a031db", "9446534", "a51200a", "7f4588a", "e091ef6", "c1974b0", "d49519f",
     "34c287c", "f300317", "369d217", "f7dfbba", "2780dfb",
